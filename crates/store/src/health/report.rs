@@ -361,6 +361,12 @@ impl PeerReports {
         voters.map(|member| member.peer.id)
     }
 
+    /// Returns the members that become voters once they have caught up.
+    pub(crate) fn joining_voters(&self) -> impl Iterator<Item = NodeId> {
+        let joining = self.members.iter().filter(|member| member.voter && member.catching_up);
+        joining.map(|member| member.peer.id)
+    }
+
     /// Returns the voters that did not respond to `me`, which is this node.
     pub(crate) fn list_unreachable_voters(&self, me: NodeId) -> Vec<u64> {
         let silent = self.voters().filter(|id| *id != me && self.get(*id).is_none());

@@ -578,6 +578,15 @@ async fn holder_that_rejoins_with_an_empty_disk_allows_the_override() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn joining_voter_that_computes_the_logged_result_prevents_the_override() {
+    let (mut fixture, _) = lose_only_holder(|_| {}).await;
+    sleep(SETTLE_TIME).await;
+    fixture.join("a", |_| {}).await;
+    fixture.assert_heals().await;
+    assert_eq!(fixture.cluster.nodes.iter().map(count_overrides).sum::<u64>(), 0);
+}
+
+#[tokio::test(start_paused = true)]
 async fn removed_holder_that_returns_after_an_override_copies_the_leader() {
     let (mut fixture, index) = lose_only_holder(|_| {}).await;
     remove_through_any_leader(&fixture, "a").await;

@@ -64,7 +64,10 @@ impl Repair {
             return;
         }
         let purged_index = raft_node.storage.purged_index();
-        let mut voters = round.voters().filter_map(|id| round.get(id));
+        let mut voters = round
+            .voters()
+            .chain(round.joining_voters())
+            .filter_map(|id| round.get(id));
         if voters.any(|voter| voter.applied <= purged_index)
             && let Err(error) = self.database_transfers.serve_snapshot_requests().await
         {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::database::Databases;
 use crate::health::report::HealthReport;
 use crate::health::voters;
-use crate::member::{Leadership, NodeId};
+use crate::member::Leadership;
 use crate::node::components::Components;
 use crate::raft::election::transfer::LeadershipTransfers;
 use crate::raft::{RaftNode, RaftStatus};
@@ -50,8 +50,12 @@ impl OverrideRule {
         let peers = raft_node.health.peers();
         // A voter whose log ends with an entry of this leadership has reported in this term.
         let current = peers.filter_by_history(own_report.log_leadership);
-        let others = status.membership.voter_ids().filter(|id| *id != raft_node.id().0);
-        let reports: Vec<_> = others.map(|id| current.get(&NodeId(id)).copied()).collect();
+        // A voter that is still joining counts too, because it may compute the logged result when it replays the log.
+        let members = raft_node.membership().members();
+        let others = members
+            .iter()
+            .filter(|member| member.voter && member.peer.id != raft_node.id());
+        let reports: Vec<_> = others.map(|member| current.get(&member.peer.id).copied()).collect();
         if own_report.blocked == Some(blocked) && voters::may_override(&own_report, &reports) {
             raft_node.state.apply_wait.allow_override(blocked.index, last);
         }

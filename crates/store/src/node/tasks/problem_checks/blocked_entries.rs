@@ -132,6 +132,15 @@ impl BlockedEntries {
         }
         let is_applying = |report: &HealthReport| report.blocked.is_none() && report.quarantine.is_none();
         let applying = voters::select_voters(voters, is_applying);
+        let may_reach_entry = |id: &NodeId| round.get(*id).is_none_or(is_applying);
+        let joining = BTreeSet::from_iter(round.joining_voters().filter(may_reach_entry));
+        if applying.is_empty() && !joining.is_empty() {
+            return format!(
+                "waiting for {} to join and to reach that entry; if that makes no progress, run `quorlite node remove \
+                 ID`, which can change or drop the acknowledged writes from entry {index} on",
+                round.format_names(&joining)
+            );
+        }
         if applying.is_empty() {
             return "no voter has the logged result, so the leader is about to use its own".to_owned();
         }
