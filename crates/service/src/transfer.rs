@@ -251,8 +251,7 @@ fn check_vacuum_space(node: &Node, backup: &BackupRequest) -> Result<(), store::
     }
     let database_bytes = std::fs::metadata(node.status().database).map_or(0, |metadata| metadata.len());
     let needed = VACUUM_SPACE_FACTOR * database_bytes;
-    let available = node.storage().disk_headroom_bytes();
-    if needed > available {
+    if let Some(available) = node.storage().find_insufficient_headroom(needed) {
         return Err(store::Error::ApplyOutOfDiskSpace(format!(
             "not enough disk space for a vacuumed backup: {needed} bytes needed, {available} available; retry \
              without `vacuum`"
@@ -479,10 +478,9 @@ impl Service {
 /// Fails with [`FailureKind::DiskFull`] unless the database's disk can store `bytes` more bytes without using the
 /// space that is reserved for writes.
 pub fn check_disk_space(node: &Node, bytes: u64) -> Result<(), Error> {
-    let available = node.storage().disk_headroom_bytes();
-    if bytes <= available {
+    let Some(available) = node.storage().find_insufficient_headroom(bytes) else {
         return Ok(());
-    }
+    };
     Err(Error::new(
         FailureKind::DiskFull,
         format!(

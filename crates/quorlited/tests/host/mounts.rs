@@ -435,8 +435,11 @@ async fn recovery_needs_one_copy_and_a_large_undo_stops_above_the_watermark() {
     }
     let counts = server.get("/db/query?q=SELECT+count(*)+FROM+pet,pet_old").await;
     assert!(counts.body.contains("[[16]]"), "{counts:?}");
-    let drill = run_task(&server, "/quorlite/backups/verify").await;
-    assert!(drill.contains(r#""is_valid":true"#), "{drill}");
+    // Each drill starts before the node has measured the space that the previous drill has released.
+    for _ in 0..3 {
+        let drill = run_task(&server, "/quorlite/backups/verify").await;
+        assert!(drill.contains(r#""is_valid":true"#), "{drill}");
+    }
 
     let large = write_entry(&server, "DELETE FROM file").await;
     let refusal = run_task(&server, &format!("/quorlite/undo?entry={large}")).await;

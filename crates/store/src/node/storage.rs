@@ -22,7 +22,7 @@ use crate::executor::Executor;
 use crate::node::backup::BackupSource;
 use crate::node::checkpoints::Checkpoints;
 use crate::node::components::Components;
-use crate::node::disk_space::ReclaimableSpace;
+use crate::node::disk_space::{DiskSpace, ReclaimableSpace};
 use crate::node::log_space::LogSpace;
 use crate::node::snapshots::Snapshots;
 use crate::recovery::identity::DirectoryLock;
@@ -48,6 +48,7 @@ pub struct Storage {
     log: Log,
     pub(crate) databases: Arc<Databases>,
     runner: Runner,
+    disk_space: Arc<DiskSpace>,
     disk_watermark: u64,
     flush_thread: Mutex<Option<JoinHandle<()>>>,
     lock: Mutex<Option<DirectoryLock>>,
@@ -64,16 +65,30 @@ impl Storage {
             log: components.log.clone(),
             databases: components.databases.clone(),
             runner: components.environment.runner,
+            disk_space: components.disk_space.clone(),
             disk_watermark: components.config.disk_watermark,
             flush_thread: Mutex::new(resources.flush_thread),
             lock: Mutex::new(Some(resources.lock)),
         }
     }
 
-    /// Returns how much free disk space remains above the watermark, in bytes. The watermark is the minimum free space
-    /// that is required to accept writes. This includes the space that the log releases as the disk fills up.
+    /// Returns how much free disk space remained above the watermark at the last measurement, in bytes. The watermark is
+    /// the minimum free space that is required to accept writes. This includes the space that the log releases as the
+    /// disk fills up.
     pub fn disk_headroom_bytes(&self) -> u64 {
         self.log_space.headroom_after_compaction()
+    }
+
+    /// Returns the [headroom](Self::disk_headroom_bytes) if it is less than `needed_bytes`, or `None` if they fit.
+    ///
+    /// The last measurement can include the files of a task that has just finished, so a shortage is confirmed with a
+    /// new measurement, which blocks if the file system hangs.
+    pub fn find_insufficient_headroom(&self, needed_bytes: u64) -> Option<u64> {
+        if needed_bytes > self.disk_headroom_bytes() {
+            self.disk_space.update();
+        }
+        let available_bytes = self.disk_headroom_bytes();
+        (needed_bytes > available_bytes).then_some(available_bytes)
     }
 
     /// Stops the files below `dir` from growing before the node has to reject writes, until the result is dropped.
