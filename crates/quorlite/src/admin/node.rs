@@ -36,8 +36,9 @@ pub struct NodeArguments {
 enum NodeCommand {
     /// Remove a node from the cluster.
     #[command(
-        after_help = "A voter that has the only copy of a write (the problem only_copy) cannot be removed while it is
-reachable, even with --force. Removing it after it has stopped can lose acknowledged writes."
+        after_help = "Before it removes a reachable voter, the leader waits until another voter has applied the same
+writes, even with --force. The command fails if the other voters make no progress, or if the voter has the only
+copy of a write (the problem only_copy). Removing such a voter after it has stopped can lose acknowledged writes."
     )]
     Remove {
         /// The node's ID.
@@ -59,7 +60,8 @@ reachable, even with --force. Removing it after it has stopped can lose acknowle
     /// Replace a node's database with a copy of the leader's, and wait until it is installed.
     #[command(
         after_help = "Use this command to choose between voters with different data (the problem replica_diverged).
-A voter that has the only copy of a write (the problem only_copy) cannot be resynced."
+A voter first waits until another voter has applied the same writes. It cannot be resynced while it has the only copy
+of a write (the problem only_copy)."
     )]
     Resync {
         /// The ID of a follower or a read replica.
