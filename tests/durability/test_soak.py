@@ -7,9 +7,10 @@ with SIGTERM or SIGKILL. The first node is never restarted, because a restart wo
 also insert rows with text keys, and update full-text indexes and vectors, which the readers search. CDC delivers all
 changes to a webhook, which must receive every increment.
 
-Fails if an acknowledged write is lost or applied twice, a node exits or is quarantined, or the log archive does not
-restore the final state. Also fails if the first node's memory, file descriptors or disk usage grow beyond `GROWTH_MAX`
-between the second and the last quarter of the run. The first quarter is the warmup, in which the caches fill.
+Fails if an acknowledged write is lost or applied twice, a node exits, is blocked or reports corruption, or the log
+archive does not restore the final state. Also fails if the first node's memory, file descriptors or disk usage grow
+beyond `GROWTH_MAX` between the second and the last quarter of the run. The first quarter is the warmup, in which the
+caches fill. Prints the kinds of problems that the nodes have reported.
 """
 
 import collections
@@ -57,6 +58,17 @@ FLAGS = ["-memory-limit=128MB", "-idempotency-bytes-max=262144", "-changes-bytes
 GROWTH_MAX = {"memory MB": 10, "descriptors": 12, "other files MB": 5}
 # The retained log takes hours to reach its full size, and the WAL grows during each backup, so both have fixed limits.
 PEAK_MAX = {"log MB": 400, "WAL MB": 200, "changes MB": 100}
+# The problems of a node that is blocked, or whose data is corrupt or differs. A restart never causes them.
+DATA_PROBLEMS = {
+    "apply_paused",
+    "commit_not_reproduced",
+    "database_corrupt",
+    "only_copy",
+    "quarantined",
+    "replica_diverged",
+    "replica_repaired",
+    "result_differs",
+}
 SCHEMA = [
     "CREATE TABLE account(id INTEGER PRIMARY KEY, balance INTEGER NOT NULL, details BLOB NOT NULL)",
     "CREATE INDEX account_balance ON account(balance)",
@@ -302,6 +314,15 @@ def print_log_summary(nodes):
         print(f"{count:6}  {event}")
 
 
+def check_problems(nodes):
+    """Prints how often each kind of problem has started, and fails if a kind is in `DATA_PROBLEMS`."""
+    counts = collections.Counter()
+    for node in nodes:
+        counts.update(re.findall(r"problem started name=(\w+)", node.log.read_text(errors="replace")))
+    print(f"problems: {dict(counts.most_common())}")
+    assert not DATA_PROBLEMS & counts.keys(), f"the nodes reported {sorted(DATA_PROBLEMS & counts.keys())}"
+
+
 def check_restore(cluster, config, writers):
     index, content_hash = cluster.leader().content_hash()
     wait_until_archived(cluster)
@@ -372,6 +393,7 @@ def test_soak(make_cluster, quorlited, scale, request):
             raise client.violation
         print(f"{client.name}: {client.completed} completed, {client.failed} failed")
     print_log_summary(cluster.nodes)
+    check_problems(cluster.nodes)
     print(cluster.check_equal())
     for node in cluster.nodes:
         check_counters(node, writers)
