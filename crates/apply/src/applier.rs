@@ -133,7 +133,7 @@ impl Applier {
 
 /// The two ways back.
 impl Applier {
-    /// Undoes a transaction that has ended without a commit, if there is one. Pending commits are kept, and their
+    /// Rolls back a transaction that has ended without a commit, if there is one. Pending commits are kept, and their
     /// clients receive their results. Also completes an earlier rollback of either kind that has failed.
     ///
     /// # Errors

@@ -52,7 +52,7 @@ impl Participants {
         }
     }
 
-    /// Returns whether every transaction so far has been committed or undone.
+    /// Returns whether every transaction so far has been committed or rolled back.
     pub(crate) fn is_idle(&self) -> bool {
         self.state == State::Idle
     }
@@ -62,7 +62,7 @@ impl Participants {
         self.state == State::Stopped
     }
 
-    /// Undoes the last transaction unless it has committed, and prepares for the next one.
+    /// Rolls back the last transaction unless it has committed, and prepares for the next one.
     pub(crate) fn begin(&mut self, writer: &mut DatabaseWriter, keys: &mut IdempotencyKeys) -> Result<(), Error> {
         assert!(!self.is_stopped(), "the applier has no database anymore");
         self.undo(writer, keys)?;

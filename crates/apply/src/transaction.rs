@@ -52,12 +52,12 @@ impl<'a> ApplyTransaction<'a> {
         })
     }
 
-    /// Undoes this transaction and begins another, in order to retry an entry.
+    /// Rolls back this transaction and begins another, in order to retry an entry.
     pub(crate) fn restart(self) -> Result<Self, Error> {
         Self::begin(self.write.abandon(), self.keys, self.participants, self.status)
     }
 
-    /// Undoes this transaction. Pending commits are kept.
+    /// Rolls back this transaction. Pending commits are kept.
     pub(crate) fn rollback(self) -> Result<(), Error> {
         self.participants.undo(self.write.abandon(), self.keys)
     }

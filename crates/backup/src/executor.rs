@@ -189,7 +189,7 @@ impl<'r> Reader<'r> {
             let database = RebuiltDatabase::create(dir, extensions)?;
             let (object, reason) = match self.build(&plan, database, progress).await {
                 Ok(restored) => return Ok(Restored { warnings, ..restored }),
-                // A lack of disk space says nothing about the objects.
+                // Running out of disk space does not mean that an object is corrupt.
                 Err(error) if has_reached_floor(dir) => return Err(error),
                 Err(Error::Corrupt { object, reason }) => (object, reason),
                 // The database may have been corrupt when the backup was taken, so try one other backup.

@@ -58,7 +58,7 @@ pub(crate) enum Stage {
 /// The logins of all connections of one port.
 pub(crate) struct PortLogins {
     access: Arc<AccessControl>,
-    /// The connections that have had a login. The periodic check removes those that have closed.
+    /// The connections that have had a login. The periodic check removes closed connections.
     connections: Mutex<Vec<Weak<ConnectionLogins>>>,
     user_slots: Arc<UserSlots>,
 }

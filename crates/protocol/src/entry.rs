@@ -82,7 +82,7 @@ impl Author {
     /// Maximum length of [`Self::name`]. Every entry repeats the name.
     pub const NAME_BYTES_MAX: usize = 64;
 
-    /// Creates the author with the username `name`, which is cut between two characters if it is too long.
+    /// Creates the author with the username `name`, which is truncated at a character boundary if it is too long.
     pub fn new(name: &str, schema_policy: SchemaPolicy) -> Self {
         Self {
             name: name[..name.floor_char_boundary(Self::NAME_BYTES_MAX)].to_owned(),

@@ -43,7 +43,7 @@ pub enum Error {
     #[error("{0}")]
     OutOfMemory(String),
     /// Nested statements have used more stack than this node allows. The usage depends on the platform, so this error
-    /// is treated like a lack of memory (invariant D4).
+    /// is treated like an out-of-memory error (invariant D4).
     #[error("stack depth limit exceeded; use fewer nested virtual tables or recursive function calls")]
     StackExhausted,
     /// The cluster uses extensions that this node does not have. The node pauses applying log entries until it is

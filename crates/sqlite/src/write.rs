@@ -1,6 +1,6 @@
 //! Applies log entries to SQLite, deterministically and within resource limits.
 //!
-//! Each piece of state belongs to a value that lives exactly as long as that state:
+//! All state belongs to a value that lives exactly as long as that state:
 //!
 //! ```text
 //!  DatabaseWriter                        the connection, and its committed and published state
@@ -21,7 +21,7 @@
 //! | `request`, `script`, `attempt` | Write requests and SQL dumps, and their outcomes |
 //! | `statement` | The loop that executes every client statement |
 //! | `ddl` | Schema changes |
-//! | `engine` | Prepares statements, and tells their errors from node failures |
+//! | `engine` | Prepares statements, and distinguishes their errors from node failures |
 
 pub(crate) mod attempt;
 pub(crate) mod ddl;

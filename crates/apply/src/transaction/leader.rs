@@ -176,7 +176,7 @@ impl<'a> LeaderTransaction<'a> {
         }
     }
 
-    /// Undoes the transaction. Pending commits are kept.
+    /// Rolls back the transaction. Pending commits are kept.
     ///
     /// # Errors
     ///
@@ -193,9 +193,9 @@ enum Attempt {
     Retry(SavepointPolicy, RetryState),
 }
 
-/// Returns whether the leader has decided something about `entries` that may be wrong if one of them is skipped: the
-/// verdict of a transaction, or that a write does not change the schema. For example, an atomic request may have failed
-/// before its DROP TABLE only because of an earlier entry's row.
+/// Returns whether the leader has decided something about `entries` that may be wrong if one of them is skipped: that a
+/// transaction commits or conflicts, or that a write does not change the schema. For example, an atomic request may
+/// have failed before its DROP TABLE only because of an earlier entry's row.
 fn has_dependent_decision(entries: &[Entry]) -> bool {
     let is_restricted = |entry: &Entry| entry.schema_policy() == SchemaPolicy::RejectChanges;
     entries.iter().any(|entry| entry.verdict().is_some()) || entries.iter().skip(1).any(is_restricted)

@@ -60,7 +60,7 @@ impl ScratchSpace {
         has_reached_floor(self.path())
     }
 
-    /// Converts an error of the work in the directory. A lack of space must not look like a problem with the backups.
+    /// Converts an error of the work in the directory. A full disk must not look like a problem with the backups.
     pub fn explain_error(&self, error: impl Into<Error>) -> Error {
         if self.is_exhausted() {
             Error::new(FailureKind::DiskFull, OUT_OF_SPACE_MESSAGE)

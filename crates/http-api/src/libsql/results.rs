@@ -228,7 +228,7 @@ impl From<Error> for HranaError {
                 });
             }
             // A full disk, a forbidden schema change, or another limit that has ended a transaction. Clients must not
-            // retry by themselves.
+            // retry automatically.
             _ if matches!(error.sqlite_code, SQLITE_FULL | SQLITE_AUTH) || error.is_transaction_over_limit() => {
                 return Self::new(code_name(error.sqlite_code), error.message);
             }

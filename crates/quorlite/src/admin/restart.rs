@@ -37,7 +37,7 @@ pub struct RestartArguments {
     connection: ConnectionArguments,
 }
 
-/// Holds back restarts while some nodes lack the result of a write.
+/// Holds back restarts while some nodes are missing the result of a write.
 ///
 /// A blocked node has to copy the database of a node that has the result, and restarting either node interrupts that
 /// copy. The operator can skip the check, because a restart can also be the remedy, e.g. with a higher memory limit.
@@ -220,7 +220,7 @@ impl RollingRestart<'_> {
 
     /// Waits until the cluster is healthy enough for one node to be restarted, and returns the cluster's members.
     /// Prints the reason for waiting whenever that reason changes. `restarted` is the node that has just been restarted.
-    /// Fails at once if the cluster is otherwise healthy, but does not pass [`ResultCheck::check_report`].
+    /// Fails immediately if the cluster is otherwise healthy, but does not pass [`ResultCheck::check_report`].
     pub(super) fn wait_until_healthy(&self, restarted: Option<&str>) -> anyhow::Result<Vec<Member>> {
         let deadline = Instant::now() + self.timeout;
         let mut last_problem = String::new();

@@ -182,7 +182,7 @@ fn determine_outcome(before: &NodeHealth, current: &NodeHealth, index: u64) -> N
     }
 }
 
-/// Returns the different hashes that the voters have reported, or those of the read replicas if no voter has a hash.
+/// Returns the different hashes that the voters have reported, or the read replicas' hashes if no voter has one.
 fn collect_reference_hashes<'o>(members: &[Member], outcomes: &'o [NodeOutcome]) -> BTreeSet<&'o String> {
     let mut voter_hashes = BTreeSet::new();
     let mut all_hashes = BTreeSet::new();

@@ -461,7 +461,7 @@ fn show_query_plan(session: &mut Session, argument: &str) -> Result<(), ClientEr
     Ok(())
 }
 
-/// Returns false if the answer is unknown, e.g. because the user may read only some tables.
+/// Returns false if this cannot be determined, e.g. because the user may read only some tables.
 fn lacks_planner_statistics(session: &Session) -> bool {
     let has_no_rows = |query| {
         let transaction = session.transaction.headers.transaction.as_deref();

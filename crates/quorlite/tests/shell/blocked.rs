@@ -80,7 +80,7 @@ fn status_names_the_blocked_node_the_entry_and_its_holder() {
 }
 
 #[test]
-fn resync_of_the_only_unblocked_voter_is_refused() {
+fn resync_of_the_only_unblocked_voter_is_rejected() {
     let printed = run(start_cluster(Some(42), &[]), "node resync n1");
     assert!(printed.contains("all other voters are blocked"), "{printed}");
 }

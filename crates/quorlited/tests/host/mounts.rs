@@ -314,9 +314,9 @@ async fn deleting_rows_turns_disk_full_into_disk_low() {
     server.stop().await;
 }
 
-/// Each disk is 60% full, so a blocked voter has no room for a copy next to its database.
+/// Each disk is 60% full, so a blocked voter has no space for a copy next to its database.
 #[tokio::test]
-async fn blocked_voters_without_room_for_a_copy_rejoin_one_at_a_time() {
+async fn blocked_voters_without_space_for_a_copy_rejoin_one_at_a_time() {
     let temp_dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let library = compile_pid_extension(temp_dir.path());
     let volume = temp_dir.path().join("volume");
@@ -404,7 +404,7 @@ async fn write_entry(server: &TestServer, sql: &str) -> u64 {
     response.json()["raft_index"].as_u64().unwrap()
 }
 
-/// Above the watermark, the volume has room for one more copy of the database, but not for two.
+/// Above the watermark, the volume has enough space for one more copy of the database, but not for two.
 #[tokio::test]
 async fn recovery_needs_one_copy_and_a_large_undo_stops_above_the_watermark() {
     let storage = tempfile::tempdir().unwrap();

@@ -12,7 +12,7 @@
 //!  otherwise ────────────────────────────────────────► read only the WAL
 //! ```
 //!
-//! A rebuild accepts whatever the file contains, including corruption that nobody has noticed yet. It therefore marks
+//! A rebuild accepts whatever the file contains, including corruption that is still undetected. It therefore marks
 //! the database as *unconfirmed*, until the node has compared its content with the other nodes.
 //!
 //! Invariant: the flush mark is durably removed before any sum changes here. The rewind takes an unchanged sum as proof
@@ -184,7 +184,7 @@ pub(crate) fn build_checksums(
         what: "compute the page checksums".to_owned(),
         message: "the database has an invalid page size".to_owned(),
     })? as usize;
-    // The generation becomes current only after this function has succeeded, so the header can be final at once.
+    // The generation becomes current only after this function has succeeded, so the header can already be final.
     let header = Header {
         page_bytes,
         coverage: Coverage::Complete,
@@ -234,7 +234,7 @@ impl SumUpdate<'_> {
         Ok(file)
     }
 
-    /// Computes the sums from the database file, except for those of the `corrupt_pages`.
+    /// Computes the sums from the database file, but keeps the existing sums of the `corrupt_pages`.
     fn rebuild(
         &self,
         file: Option<SumFile>,

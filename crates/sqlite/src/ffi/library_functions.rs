@@ -1,7 +1,7 @@
 //! Disables functions that shared libraries have registered; see `library-functions.patch`.
 //!
 //! A disabled function keeps its registration, and only its callback is replaced. The library's destructor therefore
-//! runs when the connection closes, as the library expects. Every call fails, including those that an authorizer would
+//! runs when the connection closes, as the library expects. Every call fails, including calls that an authorizer would
 //! not see, e.g. in a CHECK constraint.
 
 use std::ffi::{CStr, c_char, c_int, c_void};

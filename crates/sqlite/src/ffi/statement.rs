@@ -342,7 +342,7 @@ impl CachedConnection {
             let offset = unsafe { ffi::sqlite3_error_offset(self.connection.handle()) };
             return Err(SqlError {
                 is_prepare_error: true,
-                // After another kind of error, the offset can be that of an earlier statement.
+                // After another kind of error, the offset can refer to an earlier statement.
                 has_position: code == ffi::SQLITE_ERROR && offset >= 0,
                 ..self.last_error(code)
             });

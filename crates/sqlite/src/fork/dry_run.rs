@@ -1,6 +1,6 @@
 //! Dry runs, which execute an ordinary write request in a fork and discard its changes.
 //!
-//! A dry run follows the rules of a request instead of those of an interactive transaction. For example, it honors
+//! A dry run follows the rules of a request, not the rules of an interactive transaction. For example, it honors
 //! `PRAGMA foreign_keys=OFF` and row count conditions, and it rejects SAVEPOINT, exactly as the real request would.
 
 use protocol::entry::SchemaPolicy;

@@ -244,7 +244,7 @@ impl ContentSnapshot {
     }
 
     /// Reads the pages that have failed their checksums again, including free pages, which no hash covers. Forgets
-    /// those that are intact now, e.g. because they have been overwritten.
+    /// the pages that are intact now, e.g. because they have been overwritten.
     ///
     /// # Errors
     ///

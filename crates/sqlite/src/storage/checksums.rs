@@ -18,7 +18,7 @@
 //!
 //! Invariants:
 //!
-//! * A page's sum is written right after the page, because readers use the pages of a partial checkpoint at once.
+//! * A page's sum is written right after the page, because readers use the pages of a partial checkpoint immediately.
 //! * The sums are fsynced whenever the database file is. Until then, the WAL replaces every page whose sum is
 //!   uncertain.
 //! * The sums shrink durably before the file does. A page that is allocated again may never be written, and must not

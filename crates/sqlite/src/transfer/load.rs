@@ -392,7 +392,7 @@ fn open_for_validation(path: &Path, options: &DatabaseOptions) -> Result<Connect
 }
 
 /// Turns the [validated](validate) file at `path` into a Quorlite database. Stores `state` in the file, and copies
-/// the idempotency keys and the loads in progress of `writer`, including those of its open transaction.
+/// the idempotency keys and the loads in progress of `writer`, including any that its open transaction has added.
 ///
 /// All changes go to the file's WAL, so this call can be repeated if it is interrupted. The WAL floor (the number
 /// of frames that must be intact at startup) is raised to cover the changes, so that the file is never opened

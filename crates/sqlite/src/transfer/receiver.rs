@@ -89,7 +89,7 @@ impl DatabaseReceiver {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::ResourceExhausted`] if the disk has no room for the rest of the database, and
+    /// Returns [`Error::ResourceExhausted`] if the disk has no space for the rest of the database, and
     /// [`Error::Interrupted`] if `progress` returns false.
     pub fn open(
         pending: PendingGeneration,
@@ -145,7 +145,7 @@ impl DatabaseReceiver {
         }
         Err(Error::ResourceExhausted {
             what: "receive a database".to_owned(),
-            message: format!("the disk of the receiving node has no room for {bytes} more bytes"),
+            message: format!("the disk of the receiving node has no space for {bytes} more bytes"),
             is_disk_full: true,
         })
     }

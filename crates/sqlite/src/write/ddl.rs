@@ -1,7 +1,7 @@
 //! Keeps the write connection and the change feed in step with the schema.
 //!
 //! SQLite parses the schema once per connection, and then updates its parsed copy. That copy can differ from what a new
-//! connection would load, and a replica that has restarted must behave like one that has not (invariant D3).
+//! connection would load, and a replica that has restarted must behave like a replica that has not (invariant D3).
 //!
 //! | Module | Subject |
 //! | --- | --- |

@@ -1,7 +1,7 @@
 //! Detects that a write has changed the schema, for users who must not do that.
 //!
-//! The guard compares three fields of the main database's header before and after the write. It thus judges what a
-//! write has done, and not what its text says. For example, `CREATE TABLE IF NOT EXISTS` passes if the table exists,
+//! The guard compares three fields of the main database's header before and after the write. It thus checks the
+//! effect of a write, and not its SQL text. For example, `CREATE TABLE IF NOT EXISTS` passes if the table exists,
 //! and an INSERT fails if a virtual table or a function creates a table for it. The authorizer could not do this,
 //! because SQLite does not call it for a cached statement.
 //!

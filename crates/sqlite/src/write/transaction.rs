@@ -288,7 +288,7 @@ impl<'w> WriteTransaction<'w> {
         }
     }
 
-    /// Undoes the transaction; see [`DatabaseWriter::rollback`], which can repeat a rollback that has failed.
+    /// Rolls back the transaction; see [`DatabaseWriter::rollback`], which can repeat a rollback that has failed.
     pub fn rollback(self) -> Result<(), Error> {
         self.writer.rollback()
     }

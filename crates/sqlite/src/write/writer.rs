@@ -7,7 +7,7 @@
 //!  open transaction ──commit──► pending ──publish──► published ──make_durable──► durable
 //! ```
 //!
-//! There are two ways back: [`DatabaseWriter::rollback`] undoes a transaction that has not committed, and
+//! There are two ways back: [`DatabaseWriter::rollback`] rolls back a transaction that has not committed, and
 //! [`DatabaseWriter::discard_pending_commits`] also discards every pending commit. Pending commits belong to the head and
 //! not to the connection, so a connection that cannot roll back is replaced without losing them.
 
@@ -201,7 +201,7 @@ impl DatabaseWriter {
         // A power loss can destroy one WAL frame and leave the later frames intact. Reapplying the entries rewrites the
         // lost frame, and SQLite's recovery would then treat the stale frames after it as committed.
         self.truncate_wal()?;
-        // Readers continue meanwhile, so another program's checkpoint must not change pages without their checksums.
+        // Readers remain active, so another program's checkpoint must not change pages without their checksums.
         let mut checkpoint_lock = self.wal.head().close();
         if let Some(lock) = &mut checkpoint_lock {
             lock.unlock();
@@ -366,7 +366,7 @@ impl DatabaseWriter {
         if self.needs_rollback { self.rollback() } else { Ok(()) }
     }
 
-    /// Undoes a transaction that has not committed, if there is one, e.g. because its commit has failed. Pending
+    /// Rolls back a transaction that has not committed, if there is one, e.g. because its commit has failed. Pending
     /// commits are kept. If ROLLBACK fails, closes the connection instead, and opens a new one on the same head.
     ///
     /// # Errors

@@ -1,4 +1,4 @@
-//! Marks the empty database that stands in for a lost one, so that it is never served or sent to another node.
+//! Marks the empty database that replaces a lost database, so that it is never served or sent to another node.
 //!
 //! The mark is the `placeholder` file in the generation's directory, so it takes effect atomically with the switch to
 //! that generation. See docs/internals/formats.md for the file format.

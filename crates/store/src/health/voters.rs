@@ -1,4 +1,4 @@
-//! Draws conclusions from the health reports of all voters, including this node's.
+//! Evaluates the health reports of all voters, including this node's.
 
 use std::collections::{BTreeMap, BTreeSet};
 

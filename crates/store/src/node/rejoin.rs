@@ -1,4 +1,4 @@
-//! Prepares the leader's log for the return of a blocked node that has no room for a second database.
+//! Prepares the leader's log for the return of a blocked node that has no disk space for a second database.
 //!
 //! The remedy for such a node is to remove it, empty its data directory, and let it join again. If the leader still had
 //! its whole log, the node would replay it, and be blocked with a full disk again. The leader therefore purges its log

@@ -81,8 +81,8 @@ impl Storage {
 
     /// Returns the [headroom](Self::disk_headroom_bytes) if it is less than `needed_bytes`, or `None` if they fit.
     ///
-    /// The last measurement can include the files of a task that has just finished, so a shortage is confirmed with a
-    /// new measurement, which blocks if the file system hangs.
+    /// The last measurement can include the files of a task that has just finished, so insufficient space is confirmed
+    /// with a new measurement, which blocks if the file system hangs.
     pub fn find_insufficient_headroom(&self, needed_bytes: u64) -> Option<u64> {
         if needed_bytes > self.disk_headroom_bytes() {
             self.disk_space.update();

@@ -762,7 +762,7 @@ impl Batch {
         }
     }
 
-    /// Returns the SQL texts of the entry at `index`.
+    /// Returns the SQL strings of the entry at `index`.
     fn copy_sql(&self, index: u64) -> Vec<String> {
         let entry = self.entries.iter().find(|entry| entry.position.index == index);
         let Some(EntryBody::Command(command)) = entry.map(|entry| &entry.body) else {

@@ -543,7 +543,7 @@ async fn lose_only_holder(change: impl Fn(&mut Config)) -> (Fixture, u64) {
     (fixture, index)
 }
 
-/// Removes the member `name` through whichever node leads, although that node may be blocked.
+/// Removes the member `name` through the current leader, although that node may be blocked.
 async fn remove_through_any_leader(fixture: &Fixture, name: &str) {
     let leader = wait_for("a leader", || fixture.find_leader()).await;
     remove_member_ok(&leader, name).await;

@@ -284,7 +284,7 @@ impl Archive {
     }
 
     /// Checks that replays from the first and from the last trusted base backup produce `expected`, which is a log index
-    /// and a content hash. After an override, a replay may be refused unless it starts at the last backup.
+    /// and a content hash. After an override, a replay may be rejected unless it starts at the last backup.
     fn check_trusted_base_backups(
         &self,
         world: &World,

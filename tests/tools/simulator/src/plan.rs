@@ -336,7 +336,7 @@ impl SimPlan {
             ),
             SimWorkload::Oracle => (burst_total, BurstSchedule::single(burst_total)),
         };
-        // Discarding this draw keeps the later choices of existing seeds.
+        // Discarding this random number keeps the later choices of existing seeds.
         later_rng.next_u64();
         let needs_reports = idle_difference.is_some() || mutation == Some(Mutation::KeepUnreachableLeader);
         let old_copies = pick_old_copy_fault(seed, workload, mutation, voters);
@@ -482,7 +482,7 @@ fn pick_idle_difference(
     differences: Option<Switch>,
 ) -> Option<Difference> {
     let mut rng = SeededRng::new(seed, "differences");
-    // A release build lacks the hook that makes results differ.
+    // A release build does not include the hook that makes results differ.
     let is_default = rng.one_in(3) && cfg!(debug_assertions);
     let is_enabled = differences.map_or(is_default, |switch| switch == Switch::On);
     match mutation {

@@ -334,7 +334,7 @@ fn follower_repeats_statements_that_reload_the_schema() {
 }
 
 #[test]
-fn commit_with_other_effects_is_refused_and_dropped_by_an_override() {
+fn commit_with_other_effects_is_rejected_and_dropped_by_an_override() {
     for write in [
         "UPDATE account SET balance = 0 WHERE id = 3; UPDATE account SET balance = 0 WHERE id = 2",
         "INSERT INTO account VALUES(9, 0)",
@@ -369,7 +369,7 @@ fn commit_with_other_effects_is_refused_and_dropped_by_an_override() {
 }
 
 #[test]
-fn commit_that_assigns_another_rowid_is_refused() {
+fn commit_that_assigns_another_rowid_is_rejected() {
     let mut replicas = Replicas::new();
     replicas.leader.execute("INSERT INTO account VALUES(3, 7)");
     replicas.follower.execute("INSERT INTO account VALUES(9, 7)");
@@ -398,7 +398,7 @@ fn create_diverged_replicas() -> Replicas {
 }
 
 #[test]
-fn write_that_stores_other_values_is_refused_after_the_earlier_entries_commit() {
+fn write_that_stores_other_values_is_rejected_after_the_earlier_entries_commit() {
     let mut replicas = create_diverged_replicas();
     let entries = [1, 2, 1].map(|id| replicas.propose_copy(id));
     replicas.assert_refuses(&entries, 4);

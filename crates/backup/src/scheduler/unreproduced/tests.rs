@@ -254,7 +254,7 @@ async fn newest_state_is_restorable_although_a_replay_cannot_reproduce_an_entry(
 }
 
 #[tokio::test(start_paused = true)]
-async fn advice_of_a_refused_restore_works() {
+async fn advice_of_a_rejected_restore_works() {
     let cluster = BackedUpCluster::start(CONTINUOUS).await;
     cluster
         .wait_for_extra_backup(cluster.write_differing_entry().await)

@@ -52,7 +52,7 @@ pub enum UpgradeState {
     /// No voter receives a new program.
     #[default]
     Unneeded,
-    /// The plan lacks the version of a running voter, e.g. because the voter rejected the administrator's new password.
+    /// A running voter's version is unknown, e.g. because the voter rejected the administrator's new password.
     Provisional(UpgradePlan),
     /// Every running voter has reported its version.
     Planned(UpgradePlan),

@@ -33,7 +33,7 @@ const HEADER_WORDS: usize = 6;
 /// Size of one page's sum.
 pub(crate) const SUM_BYTES: usize = 8;
 
-/// Number of consecutive sums that a connection reads at once, so that a scan needs few additional system calls.
+/// Number of consecutive sums that a connection reads in one batch, so that a scan needs few additional system calls.
 const CACHED_SUMS: usize = 64;
 
 /// The stored checksum of a page. Zero means that the page has never been written.
@@ -228,7 +228,7 @@ impl SumFile {
         Ok(())
     }
 
-    /// Returns the number of pages for which the file has room.
+    /// Returns the number of pages whose sums fit in the file's current size.
     pub(crate) fn count_pages(&self) -> Result<u32, Error> {
         let metadata = self
             .file

@@ -1,4 +1,4 @@
-//! What the engine tells the authorizer about the running statement, and what the authorizer reports back.
+//! The context of the running statement that the engine passes to the authorizer, and what the authorizer reports back.
 //!
 //! SQLite calls the authorizer without any context. For example, it reports a write to a shadow table in the same way
 //! whether a client or FTS5 itself has sent the statement. The engine therefore sets the mode and the phase before it

@@ -1,4 +1,4 @@
-//! The savepoints with which a write undoes a failure, without disturbing the other entries of its transaction.
+//! The savepoints that roll back a failed write, without disturbing the other entries of its transaction.
 
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -63,14 +63,14 @@ impl Savepoint {
         Ok(violation)
     }
 
-    /// Undoes the changes of statements with `flags`, and what those changes have left on the connection.
+    /// Rolls back the changes of statements with `flags`, and resets the state that they have left on the connection.
     pub(crate) fn rollback(self, engine: Engine<'_>, flags: StatementFlags) -> Result<(), Error> {
         self.rollback_database(engine)?;
         engine.context.callbacks.max_rowid_used.store(false, Relaxed);
         reload_schema_after_rollback(engine, flags)
     }
 
-    /// Undoes only the changes to the database. The caller must bring the connection's schema up to date.
+    /// Rolls back only the changes to the database. The caller must bring the connection's schema up to date.
     pub(crate) fn rollback_database(self, engine: Engine<'_>) -> Result<(), Error> {
         engine.run_internal(match self.kind {
             SavepointKind::Entry => "ROLLBACK TO quorlite_entry",

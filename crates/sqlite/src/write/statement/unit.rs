@@ -33,7 +33,7 @@ pub enum SavepointPolicy {
     Always,
 }
 
-/// Which savepoint undoes a unit that fails.
+/// Which savepoint rolls back a unit that fails.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum UnitSavepoint {
     /// The caller has opened a savepoint, and must roll back to it if the unit fails.

@@ -129,7 +129,7 @@ fn is_eligible(reason: TransferReason, candidate: &Candidate) -> bool {
         TransferReason::Manual | TransferReason::Shutdown | TransferReason::Removed => true,
         // Such a leader cannot serve any write, so even a voter with a lesser problem is an improvement.
         TransferReason::Problem(Problem::Quarantined) => candidate.is_reachable,
-        // Even a voter that is blocked on a later entry has results that the leader lacks.
+        // Even a voter that is blocked on a later entry has results that the leader is missing.
         TransferReason::Problem(Problem::Blocked) => candidate.is_reachable && candidate.better_standing.is_some(),
         // A healthy voter is confirmed and has no corrupt page. Writes wait for this transfer, so it must be able to
         // succeed.

@@ -161,7 +161,7 @@ impl From<ReceiveError> for io::Error {
 }
 
 fn describe_missing_space(missing_bytes: u64) -> String {
-    format!("the disk of the receiving node has no room for the database, and needs {missing_bytes} more bytes")
+    format!("the disk of the receiving node has no space for the database, and needs {missing_bytes} more bytes")
 }
 
 /// Waits for `work`, and reports the progress of `job` to the sender in the meantime.

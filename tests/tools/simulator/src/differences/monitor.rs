@@ -5,7 +5,7 @@
 //!   `commit_not_reproduced`.
 //! * A leader overrides only if no other voter has had the result throughout its term.
 //!
-//! Each process is observed when it starts and when it ends, so the checks also cover processes that live only briefly.
+//! Each process is observed when it starts and when it ends, so the checks also cover short-lived processes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

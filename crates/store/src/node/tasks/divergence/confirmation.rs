@@ -13,7 +13,7 @@ use crate::health::voters::VoterReports;
 use crate::member::NodeId;
 use crate::node::tasks::divergence::hashes::HashPoint;
 
-/// What the hashes say about an unconfirmed database.
+/// The result of comparing an unconfirmed database's hash with the voters' hashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
     Undecided,

@@ -78,7 +78,7 @@ impl CorruptionMonitor {
     }
 
     /// Requests further verifications while the database is corrupt or unconfirmed, because the last one may have
-    /// lacked a voter to compare with.
+    /// had no voter to compare with.
     pub(super) fn repeat_verification(&mut self, health: &ReplicaHealth, round: &PeerReports, me: NodeId) {
         let checksums = health.checksums.get();
         if !checksums.has_corrupt_page() && !checksums.is_unconfirmed() {

@@ -116,7 +116,7 @@ impl VerificationScheduler {
         }
     }
 
-    /// Grants the next request at once if a node has become corrupt or unconfirmed, because it serves until it is
+    /// Grants the next request immediately if a node has become corrupt or unconfirmed, because it serves until it is
     /// verified.
     fn expedite_new_doubts<'r>(&mut self, reports: impl Iterator<Item = (&'r NodeId, &'r HealthReport)>) {
         for (id, report) in reports {

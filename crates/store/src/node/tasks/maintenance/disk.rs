@@ -123,7 +123,7 @@ impl DiskCleanup {
     /// Counts the database's free pages if the disk is full.
     fn update_reusable_bytes(&self) {
         let mut counted_at = self.free_pages_counted_at.lock();
-        // Without room for its log entry and its WAL frames, no write can reuse a page.
+        // Without disk space for its log entry and its WAL frames, no write can reuse a page.
         if !self.disk_space.is_full() || !self.disk_space.fits_small_write(0, 0) {
             *counted_at = None;
             self.disk_space.set_reusable_bytes(0);

@@ -108,7 +108,9 @@ impl BlockedEntries {
         if !holders.is_empty() {
             let step = match &*self.health.resync_failure.lock() {
                 None => "this node copies the leader's database automatically".to_owned(),
-                Some(ResyncFailure::NoSpace { .. }) => "this node has no room for a copy of the database".to_owned(),
+                Some(ResyncFailure::NoSpace { .. }) => {
+                    "this node does not have enough disk space for a copy of the database".to_owned()
+                }
                 Some(ResyncFailure::Other(error)) => format!("the last attempt to copy the database failed: {error}"),
             };
             return format!("the logged result is on {}; {step}", round.format_names(&holders));

@@ -46,14 +46,14 @@ fn number_voters<'r>(reports: &[Option<&'r HealthReport>]) -> VoterReports<'r> {
     (1..).map(NodeId).zip(reports.iter().copied()).collect()
 }
 
-/// Judges an unconfirmed voter with the content 7.
+/// Evaluates an unconfirmed voter with the content 7.
 fn judge(others: &[Option<&HealthReport>]) -> Verdict {
     let own = unconfirmed(7);
     judge_content(ME, &own, &number_voters(&[&[Some(&own)], others].concat()))
 }
 
 #[test]
-fn sole_voter_is_confirmed_at_once() {
+fn sole_voter_is_confirmed_immediately() {
     assert_eq!(judge(&[]), Verdict::Confirmed);
 }
 
