@@ -58,6 +58,13 @@ impl ReplicaDatabase {
         Ok(Self { writer, keys })
     }
 
+    /// Reads the schema and the idempotency keys on a new connection, as [`Self::reopen`] does, but keeps the database
+    /// open if one of their pages is corrupt.
+    pub(crate) fn check_can_reopen(&mut self) -> Result<(), Error> {
+        self.replace_connection()?;
+        IdempotencyKeys::load(&self.writer).map(drop)
+    }
+
     /// See [`DatabaseWriter::reopen`].
     pub(crate) fn reopen(&mut self) -> Result<(), Error> {
         self.writer.reopen()?;

@@ -446,6 +446,9 @@ fn reconfigure_connection(applier: &mut Applier) -> Result<(), Error> {
     if settings.as_ref().is_some_and(|settings| settings.extensions != loaded) {
         // Reopening fsyncs the WAL; see `make_durable`.
         applier.participants.changes.flush()?;
+        // A node that finds a corrupt page now can still resync, whereas a failure to reopen stops it. No error is
+        // retryable, because the entry has already committed.
+        applier.database.check_can_reopen().map_err(Error::into_fatal)?;
         applier.reopen_database(ReplicaDatabase::reopen)?;
     }
     let writer = &mut applier.database.writer;

@@ -1,6 +1,8 @@
 //! Tests that the applier produces the same results regardless of batching, restarts and failures.
 
 use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -88,6 +90,18 @@ impl Fixture {
 
     fn wal_bytes(&mut self) -> u64 {
         self.applier().database.writer.wal().bytes()
+    }
+
+    /// Flips a bit in each occurrence of `text` in the WAL. The write connection still has the intact pages cached.
+    fn flip_text_in_wal(&self, text: &str) {
+        let path = self.generations.current().database().with_extension("sqlite-wal");
+        let bytes = fs::read(&path).unwrap();
+        let offsets = Vec::from_iter((0..bytes.len()).filter(|at| bytes[*at..].starts_with(text.as_bytes())));
+        assert!(!offsets.is_empty(), "{text} is not in the WAL");
+        let wal = fs::File::options().write(true).open(path).unwrap();
+        for offset in offsets {
+            wal.write_all_at(&[bytes[offset] ^ 1], offset as u64).unwrap();
+        }
     }
 
     fn next_index(&self) -> u64 {

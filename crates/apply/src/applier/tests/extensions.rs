@@ -5,8 +5,9 @@ use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;
 
 use protocol::entry::{ClusterSettings, CommandAction, ExtensionId, ExtensionSet, SettingsChange};
+use protocol::request::{ClientKey, KeyOrigin};
 
-use super::{Fixture, command_entry, first_statement_error, make_execute_request, make_write_entry};
+use super::{Fixture, command_entry, first_statement_error, make_execute_request, make_write_entry, with_key};
 
 const INSERT_UUID: &str = "INSERT INTO t VALUES(uuid())";
 
@@ -157,4 +158,29 @@ fn stale_wal_frames_after_a_lost_frame_are_discarded() {
     apply(&mut fixture, 2);
 
     assert_eq!((fixture.next_index(), fixture.content_hash()), (7, content));
+}
+
+/// The node then enters quarantine. A stopped applier could not install the database from a resync.
+#[test]
+fn change_of_extensions_that_reads_a_corrupt_page_does_not_stop_the_applier() {
+    for corrupt_text in ["CREATE TABLE price", "key-body"] {
+        let mut fixture = Fixture::new();
+        let key = KeyOrigin::Client(ClientKey {
+            key: "k".to_owned(),
+            // SQLite stores this integer as the same eight bytes.
+            body_hash: u64::from_be_bytes(*b"key-body"),
+            ..ClientKey::default()
+        });
+        let batch = [
+            command_entry(1, initial_settings_action()),
+            make_write_entry(2, with_key(make_execute_request(&["CREATE TABLE price(value)"]), key)),
+        ];
+        fixture.applier().apply(&batch).unwrap();
+        fixture.flip_text_in_wal(corrupt_text);
+
+        let change = command_entry(3, set_extensions_action(vec![built_in_extension("uuid")]));
+        let error = fixture.applier().apply(&[change]).unwrap_err();
+        assert!(error.is_corrupt_page(), "{corrupt_text}: {error}");
+        assert!(!fixture.applier().is_stopped(), "{corrupt_text}");
+    }
 }
