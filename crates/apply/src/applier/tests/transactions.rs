@@ -431,6 +431,22 @@ fn difference_that_depends_on_the_connection_ends_with_the_second_try() {
     assert_eq!(accounts, "1,9,2");
 }
 
+/// The node then enters quarantine. A stopped applier could not install the database from a resync.
+#[test]
+fn second_try_that_reads_a_corrupt_page_does_not_stop_the_applier() {
+    let mut replicas = create_diverged_replicas();
+    let entry = replicas.propose_copy(2);
+    replicas.follower.flip_text_in_wal("CREATE TABLE account");
+
+    let follower = replicas.follower.applier();
+    let error = follower.apply(&[entry]).unwrap_err();
+    assert!(error.is_corrupt_page(), "{error}");
+    // Only the second try opens a connection.
+    assert!(error.to_string().contains("open the write connection"), "{error}");
+    assert!(!follower.is_stopped());
+    assert_eq!(replicas.follower.next_index(), 3);
+}
+
 #[test]
 fn override_of_other_rows_changes_the_running_hash_and_ends_at_its_last_entry() {
     let mut replicas = create_diverged_replicas();

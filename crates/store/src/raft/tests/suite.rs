@@ -1,4 +1,5 @@
-//! Runs openraft's storage test suite on real files, and tests how a quarantined node catches up.
+//! Runs openraft's storage test suite on real files, and tests how a quarantined node catches up and how a blocked
+//! node shuts down.
 
 use std::io;
 use std::ops::RangeInclusive;
@@ -8,7 +9,7 @@ use apply::{Applier, ApplierParts, ReplicaDatabase};
 use futures_util::{Stream, StreamExt, stream};
 use metrics::Registry;
 use net::BoxFuture;
-use openraft::storage::{EntryResponder, RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
+use openraft::storage::{EntryResponder, RaftLogStorage, RaftLogStorageExt, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::testing::log::{StoreBuilder, Suite};
 use openraft::{EntryPayload, OptionalSend, StorageError, StorageHelper};
 use protocol::Position;
@@ -26,6 +27,7 @@ use crate::raft::snapshot::outgoing::OutgoingTransfers;
 use crate::raft::snapshot::{Snapshot, SnapshotData};
 use crate::raft::state_machine::{EntrySource, StateMachine, to_apply_entry};
 use crate::state::NodeState;
+use crate::state::apply_wait::ApplyRetryMode;
 
 /// A [`DatabaseSync`] that allows any purge. openraft's suite purges entries that it never applied, which the real
 /// database would reject.
@@ -104,6 +106,7 @@ impl StoreBuilder<TypeConfig, LogStorage, GapFillingStateMachine, TempDir> for F
 struct Fixture {
     log: LogStorage,
     state_machine: StateMachine,
+    executor: Executor,
     databases: Arc<Databases>,
     state: Arc<NodeState>,
     health: Arc<ReplicaHealth>,
@@ -133,7 +136,7 @@ impl Fixture {
         };
         let flags = FlagSettings::new(&config);
         let state_machine = StateMachine::new(
-            executor,
+            executor.clone(),
             databases.clone(),
             state.clone(),
             health.clone(),
@@ -144,6 +147,7 @@ impl Fixture {
         Self {
             log,
             state_machine,
+            executor,
             databases,
             state,
             health,
@@ -228,4 +232,21 @@ async fn no_entry_is_applied_after_a_resync_fails_to_catch_up() {
         .await
         .expect("the apply thread should not have panicked");
     assert_eq!(applied, Some(log_id(at(7))));
+}
+
+/// A snapshot that has waited behind a blocked entry can begin after the shutdown has closed the database.
+#[tokio::test]
+async fn snapshot_of_a_closed_database_is_a_failure_only_if_the_node_is_not_shutting_down() {
+    for (retry_mode, is_failure) in [(ApplyRetryMode::Closing, false), (ApplyRetryMode::Running, true)] {
+        let mut fixture = Fixture::new();
+        let apply_wait = &fixture.state.apply_wait;
+        apply_wait.record_pause(&sqlite::Error::DifferentResult { index: 1 }, 1);
+        apply_wait.set_retry_mode(retry_mode);
+        let mut builder = fixture.state_machine.get_snapshot_builder().await;
+        fixture.executor.close().await;
+
+        assert!(builder.build_snapshot().await.is_err());
+        let stop_cause = fixture.state.stopped.borrow().clone();
+        assert_eq!(stop_cause.is_some(), is_failure, "{retry_mode:?}: {stop_cause:?}");
+    }
 }
