@@ -120,6 +120,7 @@ test("an UPDATE or DELETE is unfiltered unless it has a WHERE clause of its own"
     `UPDATE t SET "where" = 'WHERE', [where] = :where`,
     "UPDATE t SET a = (SELECT b FROM u WHERE u.id = t.id)",
     "WITH old AS (SELECT id FROM t WHERE a) DELETE FROM t",
+    "WITH replace(a) AS (SELECT 1) UPDATE t SET a = 1",
   ])
     assert.ok(isUnfiltered(text), text);
   for (const text of [

@@ -277,6 +277,14 @@ function Sidebar() {
   );
 }
 
+/** Runs the statement on Enter. Ctrl+Enter is left to the page, which would otherwise run the statement a second time. */
+function onParameterKeyDown(event: KeyboardEvent): void {
+  if (event.key !== "Enter" || event.ctrlKey || event.metaKey) return;
+  // If a confirmation opens, the same keystroke would otherwise press its Cancel button.
+  event.preventDefault();
+  run(statementsToRun());
+}
+
 function Parameters({ parts }: { parts: ParsedStatement[] }) {
   const names = [...new Set(parts.flatMap(parameterNames))];
   return (
@@ -293,7 +301,7 @@ function Parameters({ parts }: { parts: ParsedStatement[] }) {
             onInput={(event) =>
               (parameterInputs.value = { ...parameterInputs.value, [name]: event.currentTarget.value })
             }
-            onKeyDown={(event) => event.key === "Enter" && run(statementsToRun())}
+            onKeyDown={onParameterKeyDown}
           />
           <span class="faint">{inferredType(parameterInputs.value[name] ?? "")}</span>
         </label>

@@ -95,11 +95,12 @@ function findVerb(tokens: Token[]): string {
   const first = tokens[0]?.text.toUpperCase() ?? "";
   if (first !== "WITH") return first;
   let depth = 0;
-  for (const token of tokens) {
+  for (const [position, token] of tokens.entries()) {
     if (token.kind === "open") depth++;
     if (token.kind === "close") depth--;
-    if (depth === 0 && token.kind === "word" && MAIN_VERBS.has(token.text.toUpperCase()))
-      return token.text.toUpperCase();
+    // The verb follows the body of the last CTE. Elsewhere, `replace` is the name of a CTE.
+    const isAfterBody = depth === 0 && tokens[position - 1]?.kind === "close";
+    if (isAfterBody && MAIN_VERBS.has(token.text.toUpperCase())) return token.text.toUpperCase();
   }
   return first;
 }

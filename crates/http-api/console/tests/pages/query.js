@@ -166,6 +166,29 @@ export const query = {
     page.check();
   },
 
+  "query page runs a statement once for a key in a parameter field": async (world) => {
+    const page = await openQuery(world);
+    const url = world.nodes[await world.leader()];
+    await world.execute(url, "CREATE TABLE typed(a)");
+    let writeCount = 0;
+    page.on("request", (request) => (writeCount += Number(request.url().includes("/db/execute"))));
+    const field = page.getByLabel("Value of :a");
+
+    await write(page, "INSERT INTO typed VALUES(:a), (:a)");
+    await field.fill("1");
+    await field.press("Control+Enter");
+    await page.getByText("2 rows changed at log index").waitFor();
+    assert.equal(writeCount, 1);
+
+    await write(page, "UPDATE typed SET a = :a");
+    await field.press("Enter");
+    const dialog = page.getByRole("dialog", { name: "Update all rows?" });
+    await dialog.getByRole("button", { name: "Cancel" }).click();
+    assert.equal(writeCount, 1);
+    await world.execute(url, "DROP TABLE typed");
+    page.check();
+  },
+
   "query page completes only SQLite's keywords, and closes the list on Run": async (world) => {
     const page = await openQuery(world);
     await write(page, "SELECT 1 AS ");

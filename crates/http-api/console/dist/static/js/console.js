@@ -337,11 +337,11 @@ e,n)),n=[]);return n.length&&t.push(_s(e,n)),t}function ja(e){let t=e.slice(0,4)
 test(t[1]??"")&&t[2]==="TRIGGER")?!(e.at(-1)?.text.toUpperCase()==="END"&&e.at(-2)?.kind==="end"):!1}function _s(e,t){let[n,o]=[t[0]?.from??0,t.at(-1)?.to??0],i=t.
 filter(s=>s.kind==="parameter").map(s=>s.text);return{sql:e.slice(n,o),from:n,to:o,line:e.slice(0,n).split(`
 `).length,verb:Va(t),parameters:i.filter((s,a)=>s==="?"||i.indexOf(s)===a),words:new Set(t.filter(s=>s.kind==="word").map(s=>s.text.replace(/^"/,"").toLowerCase()))}}
-function Va(e){let t=e[0]?.text.toUpperCase()??"";if(t!=="WITH")return t;let n=0;for(let o of e)if(o.kind==="open"&&n++,o.kind==="close"&&n--,n===0&&o.kind==="w\
-ord"&&Ka.has(o.text.toUpperCase()))return o.text.toUpperCase();return t}function ys(e){if(e.verb!=="DROP")return;let t=[...kr(e.sql)],n=(i,s)=>t[i]?.text.toUpperCase()===
-s,o=t[n(2,"IF")&&n(3,"EXISTS")?4:2];return n(1,"TABLE")&&o?e.sql.slice(o.from):void 0}function ws(e){if(e.verb!=="UPDATE"&&e.verb!=="DELETE")return!1;let t=0;for(let n of kr(
-e.sql))if(n.kind==="open"&&t++,n.kind==="close"&&t--,t===0&&n.kind==="word"&&n.text.toUpperCase()==="WHERE")return!1;return!0}function Tr(e,t){return e.find(n=>t<=
-n.to+1)??e.at(-1)}var Ga=1e5,za=64*1024*1024,Ss=1e3,Qa=5,Vt=S([]),fe=S(null),le=S(null),F=S(null),pt="failed",xt="new";addEventListener("pagehide",()=>{F.value&&te("/db/transacti\
+function Va(e){let t=e[0]?.text.toUpperCase()??"";if(t!=="WITH")return t;let n=0;for(let[o,i]of e.entries())if(i.kind==="open"&&n++,i.kind==="close"&&n--,n===0&&
+e[o-1]?.kind==="close"&&Ka.has(i.text.toUpperCase()))return i.text.toUpperCase();return t}function ys(e){if(e.verb!=="DROP")return;let t=[...kr(e.sql)],n=(i,s)=>t[i]?.
+text.toUpperCase()===s,o=t[n(2,"IF")&&n(3,"EXISTS")?4:2];return n(1,"TABLE")&&o?e.sql.slice(o.from):void 0}function ws(e){if(e.verb!=="UPDATE"&&e.verb!=="DELETE")
+return!1;let t=0;for(let n of kr(e.sql))if(n.kind==="open"&&t++,n.kind==="close"&&t--,t===0&&n.kind==="word"&&n.text.toUpperCase()==="WHERE")return!1;return!0}function Tr(e,t){
+return e.find(n=>t<=n.to+1)??e.at(-1)}var Ga=1e5,za=64*1024*1024,Ss=1e3,Qa=5,Vt=S([]),fe=S(null),le=S(null),F=S(null),pt="failed",xt="new";addEventListener("pagehide",()=>{F.value&&te("/db/transacti\
 on/rollback",{method:"POST",headers:{"x-quorlite-transaction":F.value},keepalive:!0}).catch(()=>{}),F.value=null});function Gt({level:e,freshness:t,strict:n}){let o=e===
 "none"&&t?`&freshness=${encodeURIComponent(t)}${n?"&freshness_strict":""}`:"";return`?level=${e}${o}&${Ht}&timings`}var Kt=[];function zt(){Vt.value=Kt.map(e=>({
 ...e}))}function xs(e,t,n){return{part:e,statement:t,state:"running",columns:[],rows:[],count:0,error:"",warning:"",seconds:0,index:0,servedBy:null,level:n}}function Cr(e,t,n){
@@ -440,69 +440,69 @@ ul",{class:"reads",children:Yt.value.map(({id:t,sql:n,age:o,client:i})=>r("li",{
 {children:[j(o),", ",i??"another node"," ",r("button",{onClick:()=>e(t),children:"Cancel"})]})]}))})}var Ds={Tables:cl,History:ul,Running:dl};function pl(){let[
 e,t]=_("Tables");M(()=>{qn();let o=setInterval(qn,3e3);return()=>clearInterval(o)},[]);let n=Ds[e];return r("aside",{class:"sidebar","aria-label":"Query tools",
 children:[r("div",{class:"tabs",children:Object.keys(Ds).map(o=>r("button",{"aria-pressed":e===o,onClick:()=>t(o),children:[o," ",o==="Running"&&Yt.value.length>
-0&&r("em",{children:Yt.value.length})]}))}),r("div",{class:"sidebar-body",tabIndex:0,role:"group","aria-label":e,children:r(n,{})})]})}function ml({parts:e}){let t=[
-...new Set(e.flatMap(vr))];return r(x,{children:t.map(n=>r("label",{class:"parameter",children:[r("code",{children:n}),r("input",{value:Qt.value[n]??"",size:12,
-"aria-label":`Value of ${n}`,autocomplete:"off",spellcheck:!1,onInput:o=>Qt.value={...Qt.value,[n]:o.currentTarget.value},onKeyDown:o=>o.key==="Enter"&&kt(Un())}),
-r("span",{class:"faint",children:ss(Qt.value[n]??"")})]}))})}function fl(){let e=Je.value,t=n=>{Je.value={...e,...n},In("query.settings",Je.value)};return r(x,{
-children:[e.level==="none"&&r(x,{children:[r("label",{class:"pick",children:["Freshness"," ",r("input",{size:4,placeholder:"5s",value:e.freshness,onChange:n=>t(
-{freshness:n.currentTarget.value})})]}),r("label",{class:"pick",children:[r("input",{type:"checkbox",checked:e.strict,disabled:!e.freshness,onChange:n=>t({strict:n.
-currentTarget.checked})})," ","strict"]})]}),r("label",{class:"pick",children:["Read consistency"," ",r("select",{value:e.level,onChange:n=>t({level:n.currentTarget.
-value}),children:es.map(n=>r("option",{children:n}))})]})]})}function hl(e){e.defaultPrevented||e.key!=="Enter"||!(e.ctrlKey||e.metaKey)||(e.preventDefault(),kt(
-e.shiftKey?Le(he.value):Un()))}function Os(){M(()=>{ae()},[]);let e=Le(he.value),t=Tr(e,Jt.value),n=it.value&&t!==void 0&&!we(t),o=k("execute");return r("sectio\
-n",{class:"page query",onKeyDown:hl,children:[r("h1",{class:"sr-only",children:"Query"}),r("div",{class:"write-area",children:[r(ll,{}),r(pl,{})]}),r("div",{class:"\
-run",children:[fe.value?r("button",{class:"main",onClick:()=>fe.value?.abort(),children:"Stop"}):r("button",{class:"main",disabled:!t||n||D.value!==null,onClick:()=>kt(
-Un()),children:["Run ",r("kbd",{children:"Ctrl \u21B5"})]}),e.length>1&&r("button",{class:"plain",disabled:fe.value!==null||it.value||D.value!==null,onClick:()=>kt(
-e),children:"Run all"}),F.value&&r(x,{children:[r("span",{children:F.value===pt?"The transaction failed. None of its changes were committed.":"A transaction is \
-open."}),r("button",{disabled:fe.value!==null,onClick:()=>Rr("COMMIT"),children:"Commit"}),r("button",{disabled:fe.value!==null,onClick:()=>Rr("ROLLBACK"),children:"\
-Roll back"})]}),r(ml,{parts:t?[t]:[]}),n&&!xn("no_leader")&&r("span",{class:"soft",children:"Writes are unavailable until a leader is elected."}),it.value&&!n&&
-Je.value.level!=="none"&&r("button",{onClick:()=>Je.value={...Je.value,level:"none"},children:"Switch to level none to read without a leader"}),!o&&r("span",{class:"\
-soft",children:[Fe.value.user?`${Fe.value.user} has`:"You have"," read-only access."]}),r("span",{class:"grow"}),r(Pn,{disabled:F.value!==null}),r(fl,{})]}),r(Ns,
-{settings:Je.value})]})}var Dr="/quorlite/statements",qs="Statement statistics",Mr=e=>e>0&&e<.001?`${Math.round(e*1e6)} \xB5s`:yt(e),Ar=[{field:"calls",label:"Calls",format:C},{field:"\
+0&&r("em",{children:Yt.value.length})]}))}),r("div",{class:"sidebar-body",tabIndex:0,role:"group","aria-label":e,children:r(n,{})})]})}function ml(e){e.key!=="E\
+nter"||e.ctrlKey||e.metaKey||(e.preventDefault(),kt(Un()))}function fl({parts:e}){let t=[...new Set(e.flatMap(vr))];return r(x,{children:t.map(n=>r("label",{class:"\
+parameter",children:[r("code",{children:n}),r("input",{value:Qt.value[n]??"",size:12,"aria-label":`Value of ${n}`,autocomplete:"off",spellcheck:!1,onInput:o=>Qt.
+value={...Qt.value,[n]:o.currentTarget.value},onKeyDown:ml}),r("span",{class:"faint",children:ss(Qt.value[n]??"")})]}))})}function hl(){let e=Je.value,t=n=>{Je.
+value={...e,...n},In("query.settings",Je.value)};return r(x,{children:[e.level==="none"&&r(x,{children:[r("label",{class:"pick",children:["Freshness"," ",r("inp\
+ut",{size:4,placeholder:"5s",value:e.freshness,onChange:n=>t({freshness:n.currentTarget.value})})]}),r("label",{class:"pick",children:[r("input",{type:"checkbox",
+checked:e.strict,disabled:!e.freshness,onChange:n=>t({strict:n.currentTarget.checked})})," ","strict"]})]}),r("label",{class:"pick",children:["Read consistency",
+" ",r("select",{value:e.level,onChange:n=>t({level:n.currentTarget.value}),children:es.map(n=>r("option",{children:n}))})]})]})}function gl(e){e.defaultPrevented||
+e.key!=="Enter"||!(e.ctrlKey||e.metaKey)||(e.preventDefault(),kt(e.shiftKey?Le(he.value):Un()))}function Os(){M(()=>{ae()},[]);let e=Le(he.value),t=Tr(e,Jt.value),
+n=it.value&&t!==void 0&&!we(t),o=k("execute");return r("section",{class:"page query",onKeyDown:gl,children:[r("h1",{class:"sr-only",children:"Query"}),r("div",{
+class:"write-area",children:[r(ll,{}),r(pl,{})]}),r("div",{class:"run",children:[fe.value?r("button",{class:"main",onClick:()=>fe.value?.abort(),children:"Stop"}):
+r("button",{class:"main",disabled:!t||n||D.value!==null,onClick:()=>kt(Un()),children:["Run ",r("kbd",{children:"Ctrl \u21B5"})]}),e.length>1&&r("button",{class:"\
+plain",disabled:fe.value!==null||it.value||D.value!==null,onClick:()=>kt(e),children:"Run all"}),F.value&&r(x,{children:[r("span",{children:F.value===pt?"The tr\
+ansaction failed. None of its changes were committed.":"A transaction is open."}),r("button",{disabled:fe.value!==null,onClick:()=>Rr("COMMIT"),children:"Commit"}),
+r("button",{disabled:fe.value!==null,onClick:()=>Rr("ROLLBACK"),children:"Roll back"})]}),r(fl,{parts:t?[t]:[]}),n&&!xn("no_leader")&&r("span",{class:"soft",children:"\
+Writes are unavailable until a leader is elected."}),it.value&&!n&&Je.value.level!=="none"&&r("button",{onClick:()=>Je.value={...Je.value,level:"none"},children:"\
+Switch to level none to read without a leader"}),!o&&r("span",{class:"soft",children:[Fe.value.user?`${Fe.value.user} has`:"You have"," read-only access."]}),r(
+"span",{class:"grow"}),r(Pn,{disabled:F.value!==null}),r(hl,{})]}),r(Ns,{settings:Je.value})]})}var Dr="/quorlite/statements",qs="Statement statistics",Mr=e=>e>0&&e<.001?`${Math.round(e*1e6)} \xB5s`:yt(e),Ar=[{field:"calls",label:"Calls",format:C},{field:"\
 total_time",label:"Total time",format:Mr},{field:"mean_time",label:"Mean",format:Mr},{field:"max_time",label:"Max",format:Mr},{field:"rows",label:"Rows",format:C},
-{field:"errors",label:"Errors",format:C},{field:"full_scans",label:"Full scans",format:C}];function gl(e){G.value={title:"Reset the statement statistics?",lines:[
+{field:"errors",label:"Errors",format:C},{field:"full_scans",label:"Full scans",format:C}];function bl(e){G.value={title:"Reset the statement statistics?",lines:[
 "Every node discards its statistics and starts counting again.","Your data is not affected."],request:{method:"DELETE",path:Dr},confirmLabel:"Reset",kind:"main",
 permission:"leader-ops",run:async()=>{let{nodes:t}=await re(`${Dr}?${gr}`,{method:"DELETE"});e();let n=t.filter(o=>o.error).map(o=>o.id);if(n.length>0)throw new Error(
-`${_e(n)} did not respond. The statistics of the other nodes were reset.`)}}}function bl({statement:{sql:e,has_plan:t}}){let n=ge(()=>({sql:e,values:Le(e)[0]?.parameters.
+`${_e(n)} did not respond. The statistics of the other nodes were reset.`)}}}function vl({statement:{sql:e,has_plan:t}}){let n=ge(()=>({sql:e,values:Le(e)[0]?.parameters.
 map(()=>null)??[]}),[e]);return r("div",{class:"details",children:[t?k("query")?r(Lr,{statement:n}):r("p",{class:"soft",children:"Viewing the query plan require\
 s the query permission."}):r("p",{class:"soft",children:"No query plan is available for this statement."}),r("p",{class:"command",children:[t&&r("button",{class:"\
-plain",onClick:()=>Tt(e),children:"Open in editor"}),r("button",{class:"plain",onClick:()=>V(e),children:"Copy"})]})]})}function vl({statements:e,sort:t,onSort:n}){
+plain",onClick:()=>Tt(e),children:"Open in editor"}),r("button",{class:"plain",onClick:()=>V(e),children:"Copy"})]})]})}function _l({statements:e,sort:t,onSort:n}){
 let[o,i]=_("");return r("div",{class:"scroll",children:r("table",{class:"statements","aria-label":"Statements",children:[r("thead",{children:r("tr",{children:[r(
 "th",{children:"Statement"}),Ar.map(({field:s,label:a})=>r("th",{class:"num","aria-sort":s===t?"descending":void 0,children:r("button",{onClick:()=>n(s),children:a})}))]})}),
 r("tbody",{children:e.map(s=>r(x,{children:[r("tr",{children:[r("td",{children:r("button",{class:"sql","aria-expanded":s.id===o,onClick:()=>i(s.id===o?"":s.id),
 children:r("code",{children:s.sql})})}),Ar.map(({field:a,label:l,format:c})=>r("td",{class:`num ${s[a]===0?"faint":a}`,"data-label":l,children:c(s[a])}))]}),s.id===
-o&&r("tr",{class:"expanded",children:r("td",{colSpan:1+Ar.length,children:r(bl,{statement:s})})})]},s.id))})]})})}function _l(){let[e,t]=_("total_time"),[n,o]=_(
+o&&r("tr",{class:"expanded",children:r("td",{colSpan:1+Ar.length,children:r(vl,{statement:s})})})]},s.id))})]})})}function yl(){let[e,t]=_("total_time"),[n,o]=_(
 ""),i=Tn(`${Dr}?sort=${e}${n&&`&node=${encodeURIComponent(n)}`}`),{data:s}=i;return r("section",{class:"page activity",children:[r("div",{class:"headline",children:r(
 "div",{children:[r("h1",{children:qs}),r("p",{children:"Totals since each node started or was reset. Values are omitted. Select a statement to see its query pla\
 n."})]})}),r("div",{class:"toolbar",children:[U.value.length>1&&r("label",{class:"pick",children:["Node"," ",r("select",{value:n,onChange:a=>o(a.currentTarget.value),
 children:[r("option",{value:"",children:"All nodes"}),U.value.map(({id:a})=>r("option",{value:a,children:a}))]})]}),r("span",{class:"grow"}),r("button",{class:"\
-plain",onClick:i.reload,children:"Refresh"}),r("button",{class:"plain",onClick:()=>gl(i.reload),children:"Reset\u2026"})]}),r(Cn,{activity:i}),!s&&!i.error&&r("\
-p",{class:"note delayed",children:"Loading\u2026"}),s?.count===0&&r("p",{class:"note",children:"No statements have run yet."}),s&&s.count>0&&r(x,{children:[r(vl,
+plain",onClick:i.reload,children:"Refresh"}),r("button",{class:"plain",onClick:()=>bl(i.reload),children:"Reset\u2026"})]}),r(Cn,{activity:i}),!s&&!i.error&&r("\
+p",{class:"note delayed",children:"Loading\u2026"}),s?.count===0&&r("p",{class:"note",children:"No statements have run yet."}),s&&s.count>0&&r(x,{children:[r(_l,
 {statements:s.statements,sort:e,onSort:t}),r("p",{class:"note",children:[s.count>s.statements.length&&`The top ${s.statements.length} of `,N(s.count,"statement"),
-".",s.evictions>0&&" Statements with a low total time were removed to make room for others."]})]})]})}function Is(){return k("leader-ops")?r(_l,{}):r(En,{title:qs,
-permission:"leader-ops"})}var yl=5e3,Us=S(null);async function Or(){try{Us.value=(await te("/version")).headers.get("x-quorlite-cluster-name")}catch{setTimeout(Or,yl)}}function Bs(){return r(
-"span",{class:"cluster-name",children:Us.value??"Quorlite"})}var qr=1e3,wl=["zero","one","two","three","four"],Sl=e=>e.voter||e.catching_up===!0;function Bn(e){let t={h:3600,m:60,s:1,ms:.001,\u00B5s:1e-6,ns:1e-9};return[...e.
-matchAll(/([\d.]+)(ms|µs|ns|h|m|s)/g)].reduce((n,[,o,i])=>n+Number(o)*(t[i??""]??0),0)}var xl={send_database:"Transfer to",receive_database:"Transfer from",backup:"\
-Backup",dump:"SQL dump",restore:"Restore"};function Hs(e){let t=[xl[e.kind]??e.kind,e.peer].filter(Boolean).join(" "),n=e.total_bytes?`${X(e.done_bytes)} of ${X(
+".",s.evictions>0&&" Statements with a low total time were removed to make room for others."]})]})]})}function Is(){return k("leader-ops")?r(yl,{}):r(En,{title:qs,
+permission:"leader-ops"})}var wl=5e3,Us=S(null);async function Or(){try{Us.value=(await te("/version")).headers.get("x-quorlite-cluster-name")}catch{setTimeout(Or,wl)}}function Bs(){return r(
+"span",{class:"cluster-name",children:Us.value??"Quorlite"})}var qr=1e3,Sl=["zero","one","two","three","four"],xl=e=>e.voter||e.catching_up===!0;function Bn(e){let t={h:3600,m:60,s:1,ms:.001,\u00B5s:1e-6,ns:1e-9};return[...e.
+matchAll(/([\d.]+)(ms|µs|ns|h|m|s)/g)].reduce((n,[,o,i])=>n+Number(o)*(t[i??""]??0),0)}var kl={send_database:"Transfer to",receive_database:"Transfer from",backup:"\
+Backup",dump:"SQL dump",restore:"Restore"};function Hs(e){let t=[kl[e.kind]??e.kind,e.peer].filter(Boolean).join(" "),n=e.total_bytes?`${X(e.done_bytes)} of ${X(
 e.total_bytes)}`:e.done_bytes>0&&X(e.done_bytes),o=e.seconds_left&&`about ${j(e.seconds_left)} left`;return`${t}: ${[e.phase,n,o].filter(Boolean).join(", ")}.`}
-function Fs(e){return kl(e)??Tl(e)??Ir(e.problems)??$l(e)}function kl({offlineSince:e,localId:t}){if(e===null)return;let n=`The connection was lost at ${at(e)}.\
+function Fs(e){return Tl(e)??Cl(e)??Ir(e.problems)??Rl(e)}function Tl({offlineSince:e,localId:t}){if(e===null)return;let n=`The connection was lost at ${at(e)}.\
  Showing the last known state, and retrying every 2 s.`;return{level:"critical",title:`The console cannot reach ${t||"the node"}.`,text:n,showOtherConsoles:!0}}
-function Tl({isStatusDenied:e}){return e?{level:"",title:"You cannot view the cluster status.",text:"This requires the status permission."}:void 0}function Ir(e){
-let t=[];for(let i of e){let s=t.find(([{name:a,remedy:l}])=>a===i.name&&l===i.remedy);s?s.push(i):t.push([i])}let[n,...o]=t.map(Cl);return n&&{...n,otherProblems:o}}
-function Cl(e){let[{severity:t,summary:n,description:o,remedy:i}]=e,s=_e([...new Set(e.map(c=>c.node))].sort()),l=e.every(c=>c.description===o)?o:e.map(c=>`${c.
-description} (${c.node})`).join("; ");return{level:t==="critical"?"critical":"warn",title:`${s}: ${n}.`,text:`Details: ${l}. Remedy: ${i}.`}}function El(e){let t=Math.
-floor((e.filter(n=>n.voter).length-1)/2);return t<=0?"If any voter fails, writes will stop.":`The cluster can tolerate ${wl[t]??t} voter ${t===1?"failure":"fail\
-ures"}.`}function $l(e){let{members:t,leader:n}=e;if(!n)return{level:"",title:"Loading\u2026",text:""};let o=t.filter(Sl),s=t.filter(l=>l.catching_up||(e.lagOf(
+function Cl({isStatusDenied:e}){return e?{level:"",title:"You cannot view the cluster status.",text:"This requires the status permission."}:void 0}function Ir(e){
+let t=[];for(let i of e){let s=t.find(([{name:a,remedy:l}])=>a===i.name&&l===i.remedy);s?s.push(i):t.push([i])}let[n,...o]=t.map(El);return n&&{...n,otherProblems:o}}
+function El(e){let[{severity:t,summary:n,description:o,remedy:i}]=e,s=_e([...new Set(e.map(c=>c.node))].sort()),l=e.every(c=>c.description===o)?o:e.map(c=>`${c.
+description} (${c.node})`).join("; ");return{level:t==="critical"?"critical":"warn",title:`${s}: ${n}.`,text:`Details: ${l}. Remedy: ${i}.`}}function $l(e){let t=Math.
+floor((e.filter(n=>n.voter).length-1)/2);return t<=0?"If any voter fails, writes will stop.":`The cluster can tolerate ${Sl[t]??t} voter ${t===1?"failure":"fail\
+ures"}.`}function Rl(e){let{members:t,leader:n}=e;if(!n)return{level:"",title:"Loading\u2026",text:""};let o=t.filter(xl),s=t.filter(l=>l.catching_up||(e.lagOf(
 l)??0)>qr).map(l=>{let c=e.catchUpSeconds(l.id);return`${l.id} is catching up${c?`, about ${j(c)} left`:""}.`});return o.length<=1?{level:"",title:`${n} is the \
 only voter: there is no fault tolerance.`,text:["Add two more nodes to tolerate one failure.",...s].join(" ")}:{level:"",title:`${n} is the leader, and ${o.length===
-2?"both":`all ${o.length}`} voters are up.`,text:[El(t),...s].join(" ")}}var Ws="application/json";function Xt(e,t){let{method:n,path:o,type:i,body:s}=e.request,a=async()=>{await te(o,{method:n,headers:i?{"content-type":i}:{},body:s}),
+2?"both":`all ${o.length}`} voters are up.`,text:[$l(t),...s].join(" ")}}var Ws="application/json";function Xt(e,t){let{method:n,path:o,type:i,body:s}=e.request,a=async()=>{await te(o,{method:n,headers:i?{"content-type":i}:{},body:s}),
 Z(t),await Ko()};G.value={...e,run:a}}function Ks({id:e}){Xt({title:`Make ${e} the leader?`,lines:[`Writes pause for about a second, until ${e} takes over. No w\
 rites are lost.`,"Reads at level none are not affected."],request:{method:"POST",path:"/leader?wait",type:Ws,body:JSON.stringify({id:e})},confirmLabel:"Transfer\
- leadership",kind:"main",permission:"leader-ops"},`${e} is now the leader.`)}function Rl(e){if(!e.voter)return"This node is a read replica, so the quorum is not\
+ leadership",kind:"main",permission:"leader-ops"},`${e} is now the leader.`)}function Pl(e){if(!e.voter)return"This node is a read replica, so the quorum is not\
  affected.";let t=U.value.filter(a=>a.voter&&a.id!==e.id),n=t.filter(a=>a.reachable).length,o=Math.floor(t.length/2)+1;if(t.length===0)return"This node is the o\
 nly voter. The cluster would no longer accept writes.";if(n<o)return`Only ${n} of the ${t.length} remaining voters are up. The cluster would lose its quorum and\
  no longer accept writes.`;if(t.length===1)return"1 voter will remain. If it fails, the cluster is unavailable.";let i=n-o,s=`${t.length} voters will remain`;return i===
 0?`${s}, and ${t.length===2?"both":"all reachable voters"} must stay up to accept writes.`:`${s}, and ${i} of them can fail without losing the quorum.`}function js(e){
-let{id:t}=e;Xt({title:`Remove ${t} from the cluster?`,lines:[Rl(e),`${t} will have to join again to return to the cluster.`],request:{method:"DELETE",path:"/rem\
+let{id:t}=e;Xt({title:`Remove ${t} from the cluster?`,lines:[Pl(e),`${t} will have to join again to return to the cluster.`],request:{method:"DELETE",path:"/rem\
 ove",type:Ws,body:JSON.stringify({id:t})},confirmLabel:`Remove ${t}`,kind:"danger",permission:"remove"},`Removed ${t}.`)}function Hn(){Xt({title:"Check all repl\
 icas for consistency?",lines:["Each node reads its entire database at low priority. Writes are not blocked.","A corrupt node resyncs automatically. If intact vo\
 ters differ, you choose which of them to resync."],request:{method:"POST",path:"/quorlite/verify"},confirmLabel:"Run check",kind:"main",permission:"snapshot"},"\
@@ -511,54 +511,54 @@ Consistency check started.")}function Fn(){Xt({title:`Compact the log on ${L.val
 ompact their logs automatically."],request:{method:"POST",path:"/snapshot"},confirmLabel:"Compact log",kind:"main",permission:"snapshot"},`Compacted the log on ${L.
 value}.`)}function Vs(){Xt({title:`Resync ${L.value}?`,lines:[`${L.value} stops serving requests until it has downloaded the database from ${Y.value}.`,"Use thi\
 s if you know that this node's data is corrupt or has diverged."],request:{method:"POST",path:"/quorlite/resync"},confirmLabel:"Resync",kind:"danger",permission:"\
-load"},`${L.value} is resyncing.`)}var Pl=5.2,Ur=10,Zt=e=>`calc((100% - 7px) * ${Math.max(0,1-Math.log10(Math.max(1,e/Ur))/Pl).toFixed(4)})`,Se=(e,t="")=>`${e.api_addr??""}/console/${t}`,Ll=e=>(e.
-api_addr??"").replace(/^https?:\/\//,"");function Nl(e){return e.reachable?Ve(e)?"stopped":e.leader?"leader":e.voter||e.catching_up?"":"replica":"unreachable"}function Ml({
-member:e,lag:t}){let n=Nl(e);return r("div",{class:"track",role:"cell",children:[(t??0)>Ur&&r("i",{class:`gap ${n==="unreachable"?"unreachable":""}`,style:{left:Zt(
-t??0)}}),r("i",{class:`dot ${n} ${t===void 0?"unknown":""}`,style:{left:Zt(t??0)}})]})}function Al({member:e}){return e.reachable?Ve(e)?r("span",{class:"state",
+load"},`${L.value} is resyncing.`)}var Ll=5.2,Ur=10,Zt=e=>`calc((100% - 7px) * ${Math.max(0,1-Math.log10(Math.max(1,e/Ur))/Ll).toFixed(4)})`,Se=(e,t="")=>`${e.api_addr??""}/console/${t}`,Nl=e=>(e.
+api_addr??"").replace(/^https?:\/\//,"");function Ml(e){return e.reachable?Ve(e)?"stopped":e.leader?"leader":e.voter||e.catching_up?"":"replica":"unreachable"}function Al({
+member:e,lag:t}){let n=Ml(e);return r("div",{class:"track",role:"cell",children:[(t??0)>Ur&&r("i",{class:`gap ${n==="unreachable"?"unreachable":""}`,style:{left:Zt(
+t??0)}}),r("i",{class:`dot ${n} ${t===void 0?"unknown":""}`,style:{left:Zt(t??0)}})]})}function Dl({member:e}){return e.reachable?Ve(e)?r("span",{class:"state",
 children:Ve(e)}):e.leader?r(x,{children:"leader"}):e.id===L.value&&A.value?.store.raft?.state==="Candidate"?r(x,{children:"candidate"}):r(x,{children:e.catching_up?
-"joining as voter":e.voter?"voter":"read replica"}):r("span",{class:"state",children:"unreachable"})}function Dl(e){let t=e.reachable&&e.id!==L.value?[{name:"Op\
+"joining as voter":e.voter?"voter":"read replica"}):r("span",{class:"state",children:"unreachable"})}function Ol(e){let t=e.reachable&&e.id!==L.value?[{name:"Op\
 en console",href:Se(e)}]:[],n=e.voter&&e.reachable&&!Ve(e)&&!e.leader&&Y.value&&k("leader-ops");return[...t,...n?[{name:"Make leader\u2026",run:()=>Ks(e)}]:[],...e.
 id===L.value&&Y.value&&k("snapshot")?[{name:"Compact log\u2026",run:Fn}]:[],...e.id===L.value&&!e.leader&&k("load")?[{name:"Resync\u2026",red:!0,run:Vs}]:[],...k(
-"remove")&&Y.value?[{name:"Remove\u2026",red:!0,run:()=>js(e)}]:[]]}function Ol({member:e,gridRow:t}){let n=Ut(e),o=(n??0)>qr,i=n!==void 0&&e.reachable&&!Ve(e)&&
-!D.value,s=o?kn(e.id):void 0,a=e.reachable?Ve(e)?"warn":"":"critical",l=D.value?[]:Dl(e);return r("div",{class:`node ${a} ${(n??0)>Ur?"":"caught-up"}`,role:"row",
+"remove")&&Y.value?[{name:"Remove\u2026",red:!0,run:()=>js(e)}]:[]]}function ql({member:e,gridRow:t}){let n=Ut(e),o=(n??0)>qr,i=n!==void 0&&e.reachable&&!Ve(e)&&
+!D.value,s=o?kn(e.id):void 0,a=e.reachable?Ve(e)?"warn":"":"critical",l=D.value?[]:Ol(e);return r("div",{class:`node ${a} ${(n??0)>Ur?"":"caught-up"}`,role:"row",
 style:{gridRow:t},children:[r("b",{class:"name",role:"cell",children:[e.id,e.id===L.value&&r("span",{class:"faint",children:" this node"})]}),r("span",{role:"ce\
-ll",class:`role ${e.leader?"leader":""}`,children:r(Al,{member:e})}),r("span",{class:"address",role:"cell",children:e.api_addr?r("a",{href:Se(e),children:Ll(e)}):
-r("span",{class:"faint",children:"\u2013"})}),r(Ml,{member:e,lag:n}),r("span",{role:"cell",class:"behind num",children:[s!==void 0&&r("span",{class:"soft",children:[
+ll",class:`role ${e.leader?"leader":""}`,children:r(Dl,{member:e})}),r("span",{class:"address",role:"cell",children:e.api_addr?r("a",{href:Se(e),children:Nl(e)}):
+r("span",{class:"faint",children:"\u2013"})}),r(Al,{member:e,lag:n}),r("span",{role:"cell",class:"behind num",children:[s!==void 0&&r("span",{class:"soft",children:[
 j(s)," left"]}),(n??0)>=100?C(n??0):r("span",{class:"faint",children:i?"up to date":"unknown"})]}),r("span",{role:"cell",class:"time num",children:e.id!==L.value&&
 e.time!==void 0?yt(e.time):"\u2013"}),r("span",{role:"cell",class:"version num",children:e.version.replace(/^v/,"")||"\u2013"}),r("span",{role:"cell",class:"mor\
-e-cell",children:l.length>0&&r(Ie,{label:`Actions for ${e.id}`,class:"icon",actions:()=>l,children:r(Nn,{})})})]})}var ql=[[1e4,"10k"],[1e3,"1k"],[100,"100"],[0,
+e-cell",children:l.length>0&&r(Ie,{label:`Actions for ${e.id}`,class:"icon",actions:()=>l,children:r(Nn,{})})})]})}var Il=[[1e4,"10k"],[1e3,"1k"],[100,"100"],[0,
 "0"]];function Gs(){let e=A.value?.store.raft?.purged_index??0,t=It.value-e,n=e>0&&t>2e4;return r("div",{class:"nodes",role:"table","aria-label":"Nodes",children:[
 r("div",{class:"head",role:"row",style:{gridRow:1},children:[r("span",{role:"columnheader",children:"Node"}),r("span",{role:"columnheader",children:"Role"}),r("\
 span",{role:"columnheader",children:"Console"}),r("div",{class:"track scale",role:"columnheader",children:[r("span",{class:"title",children:"Entries behind"}),n&&
-r("span",{class:"old",style:{right:`calc(100% - ${Zt(t)} + 8px)`},children:"needs a snapshot"}),ql.map(([o,i])=>r("span",{class:"tick","aria-hidden":"true",style:{
+r("span",{class:"old",style:{right:`calc(100% - ${Zt(t)} + 8px)`},children:"needs a snapshot"}),Il.map(([o,i])=>r("span",{class:"tick","aria-hidden":"true",style:{
 left:Zt(o)},children:i}))]}),r("span",{role:"columnheader",class:"num",children:"Lag"}),r("span",{role:"columnheader",class:"num",children:"Latency"}),r("span",
 {role:"columnheader",class:"num",children:"Version"}),r("span",{role:"columnheader",children:r("span",{class:"sr-only",children:"Actions"})})]}),r("i",{class:"l\
-og","aria-hidden":"true",style:{gridRow:`1 / ${U.value.length+2}`},children:e>0&&r("i",{style:{width:Zt(t)}})}),U.value.map((o,i)=>r(Ol,{member:o,gridRow:i+2},o.
-id))]})}var Br=S(null),Il=40,zs=6;function Ul(e){let t=10**Math.floor(Math.log10(e));return[1,1.5,2,3,4,5,6,8,10].map(n=>n*t).find(n=>n>=e*1.02)??t*10}function Bl(e,t,n){
+og","aria-hidden":"true",style:{gridRow:`1 / ${U.value.length+2}`},children:e>0&&r("i",{style:{width:Zt(t)}})}),U.value.map((o,i)=>r(ql,{member:o,gridRow:i+2},o.
+id))]})}var Br=S(null),Ul=40,zs=6;function Bl(e){let t=10**Math.floor(Math.log10(e));return[1,1.5,2,3,4,5,6,8,10].map(n=>n*t).find(n=>n>=e*1.02)??t*10}function Hl(e,t,n){
 let o=ve-e.length;return e.map((i,s)=>{if(Number.isNaN(i))return"";let a=s>0&&!Number.isNaN(e[s-1]);return`${a?"L":"M"}${t(o+s).toFixed(1)} ${n(i).toFixed(1)}${a?
 "":"h.1"}`}).join("")}function Ne({title:e,unit:t,lines:n,format:o=C,minScale:i=1,fixedScale:s,placeholder:a}){let l=q(null),[c,p]=_({width:400,height:116});de(
 ()=>{let E=()=>{let Ue=l.current?.querySelector("svg")?.getBoundingClientRect();Ue?.width&&p({width:Ue.width,height:Ue.height})},B=new ResizeObserver(E);return l.
-current&&B.observe(l.current),E(),()=>B.disconnect()},[]);let{width:u,height:f}=c,[m,d]=[u-Il,f-20],g=s??Ul(Math.max(i*.98,...n.flatMap(E=>E.points.filter(B=>!Number.
+current&&B.observe(l.current),E(),()=>B.disconnect()},[]);let{width:u,height:f}=c,[m,d]=[u-Ul,f-20],g=s??Bl(Math.max(i*.98,...n.flatMap(E=>E.points.filter(B=>!Number.
 isNaN(B))))),h=E=>E/(ve-1)*m,v=E=>d-E/g*(d-zs),b=Br.value,w=E=>E.points[b===null?E.points.length-1:b-(ve-E.points.length)]??NaN,y=E=>!Number.isNaN(w(E))||n.every(
 B=>Number.isNaN(w(B))),R=E=>E===n.length-1?"c1":"c2",O=E=>{let B=l.current?.getBoundingClientRect();B&&(Br.value=Math.min(ve-1,Math.max(0,Math.round((E.clientX-
 B.left)/m*(ve-1)))))},ee=b===null?"now":`${Math.round((ve-1-b)*vt/60)} min ago`;return r("figure",{class:"chart",ref:l,onPointerMove:O,onPointerLeave:()=>Br.value=
 null,children:[r("figcaption",{children:[r("b",{children:e}),!a&&n.map((E,B)=>y(E)&&r("span",{class:`key ${R(B)} ${n.length===1?"only":""}`,children:[E.name," ",
 r("em",{children:Number.isNaN(w(E))?"\u2013":o(w(E))})," ",t]}))]}),a?r("p",{class:"placeholder soft",children:a}):null,r("svg",{role:"img","aria-label":`${e}, \
 last 15 minutes`,children:[[0,.5,1].map(E=>r("line",{x1:"0",x2:m,y1:Math.round(v(g*E)),y2:Math.round(v(g*E))})),!a&&[.5,1].map(E=>r("text",{x:u,y:Math.round(v(g*
-E))+4,"text-anchor":"end",children:o(g*E)})),!a&&n.map((E,B)=>r("path",{class:R(B),d:Bl(E.points,h,v)})),b!==null&&!a&&r("line",{class:"cursor",x1:h(b),x2:h(b),
+E))+4,"text-anchor":"end",children:o(g*E)})),!a&&n.map((E,B)=>r("path",{class:R(B),d:Hl(E.points,h,v)})),b!==null&&!a&&r("line",{class:"cursor",x1:h(b),x2:h(b),
 y1:zs,y2:d}),r("text",{class:"time",x:"0",y:f-4,children:"15 min ago"}),r("text",{class:"time",x:m,y:f-4,"text-anchor":"end",children:ee})]})]})}function Qs(e,t){let n=a=>{let l=Date.parse(String(a));return l>0?`${j((Date.parse(e.node.current_time)-l)/1e3)} ago`:""},o=e.auto_backups;if(!o){if(t==="replic\
 a")return"See a voter's console for the last backup";let a=n(e.last_backup_time);return a?`Last backup downloaded ${a}`:"No backup: automatic backups are not co\
 nfigured"}let i=n(o.last_upload_time),s=n(o.archive?.recoverable_until);return s?`${i?`Last backup ${i}`:"No scheduled backup yet"}, log archived ${s}`:i?`Last \
 backup ${i}`:"No backup yet"}function Wn(e=We.value){return Fs({localId:L.value,leader:Y.value,members:U.value,offlineSince:D.value,isStatusDenied:Ee.value,problems:e,lagOf:Ut,catchUpSeconds:kn})}
 function Fr(){let e=U.value.filter(t=>t.id!==L.value&&t.reachable&&t.api_addr);return e.length===0?null:r(x,{children:[" ","Try another node's console:"," ",e.map(
 (t,n)=>r(x,{children:[n>0&&", ",r("a",{href:Se(t,location.hash),children:t.id})]})),"."]})}function Wr({health:e}){return e.otherProblems?.map(({level:t,title:n,
-text:o})=>r("p",{children:[r("b",{class:t,children:n})," ",o]}))}function Hl(){if(!A.value)return null;let{disk:e}=A.value.store;return r("p",{"aria-live":"off",
-children:[Qs(A.value,je.value?"replica":"voter"),e&&` \xB7 ${X(e.free)} of disk space free on ${L.value}`]})}function Fl(){let e=Wn(),t=A.value?.store.open&&!D.
+text:o})=>r("p",{children:[r("b",{class:t,children:n})," ",o]}))}function Fl(){if(!A.value)return null;let{disk:e}=A.value.store;return r("p",{"aria-live":"off",
+children:[Qs(A.value,je.value?"replica":"voter"),e&&` \xB7 ${X(e.free)} of disk space free on ${L.value}`]})}function Wl(){let e=Wn(),t=A.value?.store.open&&!D.
 value,n=`quorlited -node-id n2 -join ${A.value?.store.addr} data2`,o=U.value.length===1&&!e.level;return r("div",{class:`headline ${e.level} ${A.value?"":"delay\
-ed"}`,children:[r("div",{role:"status",children:[r("h1",{children:e.title}),r("p",{children:[e.text,e.showOtherConsoles&&r(Fr,{})]}),r(Wr,{health:e}),t&&r(Hl,{}),
+ed"}`,children:[r("div",{role:"status",children:[r("h1",{children:e.title}),r("p",{children:[e.text,e.showOtherConsoles&&r(Fr,{})]}),r(Wr,{health:e}),t&&r(Fl,{}),
 t&&A.value?.store.jobs?.map(i=>r("p",{children:Hs(i)})),o&&r("p",{class:"command",children:[r("code",{children:n}),r("button",{onClick:()=>V(n),children:"Copy"})]})]}),
 t&&Y.value&&k("snapshot")&&r("div",{class:"actions",children:r("button",{class:"plain",onClick:Hn,children:"Check consistency\u2026"})})]})}var Hr=e=>e<10?e.toFixed(
-1):C(e);function Js(e){let[t,n]=e>=1e9?["GB",1e9]:["MB",1e6];return{unit:t,format:o=>(o/n).toFixed(e/n<100?t==="GB"?2:1:0)}}function Wl(){let e=ot.value,t=c=>e.
+1):C(e);function Js(e){let[t,n]=e>=1e9?["GB",1e9]:["MB",1e6];return{unit:t,format:o=>(o/n).toFixed(e/n<100?t==="GB"?2:1:0)}}function Kl(){let e=ot.value,t=c=>e.
 map(c),n=(...c)=>Math.max(0,...e.flatMap(p=>c.map(u=>u(p))).filter(p=>p>0)),o=[...new Set(e.flatMap(c=>Object.keys(c.lag)))].sort(),i=Js(n(c=>c.database,c=>c.log)),
 s=Js(n(c=>c.memory)),a=U.value.find(c=>c.leader),l=Ke.value?null:a?r(x,{children:["Measured on ",r("a",{href:Se(a),children:"the leader"})]}):"Measured on the l\
 eader";return r("div",{class:"charts",children:[r(Ne,{title:"Writes",unit:"/s",lines:[{points:t(c=>c.writes)}],minScale:10}),r(Ne,{title:"Reads",unit:"/s",lines:[
@@ -567,29 +567,29 @@ placeholder:l}),r(Ne,{title:"Transactions",unit:"/s",lines:[{name:"commits",poin
 r(Ne,{title:"Write lock utilization",unit:"%",lines:[{points:t(c=>c.lockHeld)}],fixedScale:100,placeholder:l}),r(Ne,{title:"Waiting for the lock",unit:"writers",
 lines:[{points:t(c=>c.lockWaiters)}],format:Hr,placeholder:l}),r(Ne,{title:"Replication lag",unit:"entries",lines:(o.length?o:[""]).map(c=>({name:c||L.value,points:t(
 p=>p.lag[c]??NaN)})),minScale:100}),r(Ne,{title:"Disk",unit:i.unit,lines:[{name:"log",points:t(c=>c.log)},{name:"database",points:t(c=>c.database)}],format:i.format,
-minScale:1e6}),r(Ne,{title:"Memory",unit:s.unit,lines:[{points:t(c=>c.memory)}],format:s.format,minScale:1e6})]})}function Kl(){let[e,t]=[hr.value,st.value],n=Ke.
+minScale:1e6}),r(Ne,{title:"Memory",unit:s.unit,lines:[{points:t(c=>c.memory)}],format:s.format,minScale:1e6})]})}function jl(){let[e,t]=[hr.value,st.value],n=Ke.
 value&&e&&t&&e!==t?Uo(e,t):[],o=n.reduce((s,a)=>s+a.ms,0);if(o===0)return null;let i=s=>s<10?s.toFixed(2):C(s);return r("div",{class:"stages",children:[r("h2",{
 children:["An average write takes ",i(o)," ms"]}),r("ol",{children:n.map((s,a)=>r("li",{class:`s${a} ${s.ms<o*.08?"small":""}`,style:{flex:`${s.ms/o} 0 0`},title:`${i(
 s.ms)} ms ${s.name}`,children:[r("b",{children:i(s.ms)})," ",s.name]}))})]})}var Ys=[["HTTP",e=>e.http],["Cluster",e=>({...e.cluster,mux:e.mux})],["Raft",e=>e.store.
 raft],["SQLite",e=>e.store.sqlite3],["Store",e=>Object.fromEntries(Object.entries(e.store).filter(([t])=>!["raft","sqlite3","snapshot_store","nodes"].includes(t)))],
-["Snapshots",e=>e.store.snapshot_store],["System",e=>({...e.os,...e.runtime,...e.build,...e.node})]];function jl({tree:e}){let t=[],n=(o,i)=>{if(i!==null&&typeof i==
+["Snapshots",e=>e.store.snapshot_store],["System",e=>({...e.os,...e.runtime,...e.build,...e.node})]];function Vl({tree:e}){let t=[],n=(o,i)=>{if(i!==null&&typeof i==
 "object"&&!Array.isArray(i))for(let[s,a]of Object.entries(i))n(o?`${o}.${s}`:s,a);else t.push([o,typeof i=="string"?i:JSON.stringify(i)])};return n("",e),r("dl",
-{children:t.map(([o,i])=>r("div",{children:[r("dt",{children:o}),r("dd",{children:i||"\u2013"})]}))})}function Vl(){let[e,t]=_(""),n=A.value;if(!n)return null;let o=JSON.
+{children:t.map(([o,i])=>r("div",{children:[r("dt",{children:o}),r("dd",{children:i||"\u2013"})]}))})}function Gl(){let[e,t]=_(""),n=A.value;if(!n)return null;let o=JSON.
 stringify(n,null,2),i=Ys.find(([s])=>s===e);return r("section",{class:"more",children:[r("p",{children:[r("span",{class:"faint",children:["Details for ",L.value]}),
-[...Ys.map(([s])=>s),"Status as JSON"].map(s=>r("button",{class:"link","aria-expanded":e===s,onClick:()=>t(e===s?"":s),children:s}))]}),i&&r(jl,{tree:i[1](n)}),
+[...Ys.map(([s])=>s),"Status as JSON"].map(s=>r("button",{class:"link","aria-expanded":e===s,onClick:()=>t(e===s?"":s),children:s}))]}),i&&r(Vl,{tree:i[1](n)}),
 e==="Status as JSON"&&r(x,{children:[r("button",{class:"plain",onClick:()=>V(o),children:"Copy"}),r("pre",{tabIndex:0,children:o})]})]})}function Xs(e,{percent:t,
-seconds_left:n}){return`${e} ${t}% done${n===null?"":`, about ${j(n)} left`}`}function Gl(){let{verification:e,hashing:t}=A.value?.store.divergence??{},n=t?` \xB7 ${Xs(
+seconds_left:n}){return`${e} ${t}% done${n===null?"":`, about ${j(n)} left`}`}function zl(){let{verification:e,hashing:t}=A.value?.store.divergence??{},n=t?` \xB7 ${Xs(
 "hashing",t)}`:"";return e?.running?` \xB7 ${Xs("consistency check",e.running)}${n}`:e?.error?` \xB7 consistency check incomplete: ${e.error}${n}`:e?.last?` \xB7 c\
 onsistency checked ${j(e.age_seconds)} ago${n}`:n}function Zs(){let e=A.value,t=e?.store.raft;return r("section",{class:`page cluster ${D.value?"stale":""}`,children:[
-r(Fl,{}),e?.store.open&&r(x,{children:[r(Gs,{}),r("div",{class:"part",children:[r("h2",{children:L.value}),r("span",{class:"soft",children:["up ",j(Bn(e.node.uptime)),
-" \xB7 HTTP ",e.cluster?.api_addr," \xB7 Raft"," ",e.store.addr," \xB7 term ",t?.term,Gl()]})]}),r(Wl,{}),r(Kl,{}),r(Vl,{})]})]})}var ft=class extends Error{constructor(n,o){super(n);this.isOutcomeUnknown=o}isOutcomeUnknown};async function Xe(e,t,n){let o={};try{for await(let i of yn(await te(
+r(Wl,{}),e?.store.open&&r(x,{children:[r(Gs,{}),r("div",{class:"part",children:[r("h2",{children:L.value}),r("span",{class:"soft",children:["up ",j(Bn(e.node.uptime)),
+" \xB7 HTTP ",e.cluster?.api_addr," \xB7 Raft"," ",e.store.addr," \xB7 term ",t?.term,zl()]})]}),r(Kl,{}),r(jl,{}),r(Gl,{})]})]})}var ft=class extends Error{constructor(n,o){super(n);this.isOutcomeUnknown=o}isOutcomeUnknown};async function Xe(e,t,n){let o={};try{for await(let i of yn(await te(
 e,t))){if(o=JSON.parse(i),!o.progress)continue;let{stage:s,bytes:a,total_bytes:l,index:c}=o.progress,p=l?` of ${X(l)}`:"";n(`Progress: ${s}${a?`, ${X(a)}${p}`:c?
 `, entry ${C(c)}`:""}\u2026`)}}catch(i){if(![Ce,TypeError,SyntaxError].some(s=>i instanceof s))throw i}if(o.result)return o.result;throw new ft(o.error??"The co\
-nnection to the node was lost.",!o.error||o.code==="outcome_unknown")}var Kn="/quorlite/backups",en=e=>oe(Date.parse(e));function zl({is_valid:e,problem:t,restore_point:n}){return e?n?`The restore drill passed: the state at ${en(n.
-time)} can be restored.`:"The restore drill passed.":`The restore drill failed: ${t}.`}function Ql({ranges:e,gaps:t}){let n=e[0],o=e.at(-1);if(!n||!o)return"";let i=t.
-length>0?`, except for ${N(t.length,"gap")}`:"";return`Restorable from ${en(n.from)} to ${en(o.until)}${i}.`}function Jl({history:e}){let{id:t,state:n,is_own:o,
+nnection to the node was lost.",!o.error||o.code==="outcome_unknown")}var Kn="/quorlite/backups",en=e=>oe(Date.parse(e));function Ql({is_valid:e,problem:t,restore_point:n}){return e?n?`The restore drill passed: the state at ${en(n.
+time)} can be restored.`:"The restore drill passed.":`The restore drill failed: ${t}.`}function Jl({ranges:e,gaps:t}){let n=e[0],o=e.at(-1);if(!n||!o)return"";let i=t.
+length>0?`, except for ${N(t.length,"gap")}`:"";return`Restorable from ${en(n.from)} to ${en(o.until)}${i}.`}function Yl({history:e}){let{id:t,state:n,is_own:o,
 is_foreign:i,bytes:s,last_write:a}=e,l=[o&&"this cluster",i&&"files without a manifest",n==="retired"&&"retired",a&&`last write at ${en(a)}`,X(s)];return r(x,{children:[
-"History ",r("code",{children:t})," (",l.filter(Boolean).join(", "),")."," "]})}function Yl({listing:e,showsNames:t,isBusy:n,verify:o}){let i=e.histories.length>
+"History ",r("code",{children:t})," (",l.filter(Boolean).join(", "),")."," "]})}function Xl({listing:e,showsNames:t,isBusy:n,verify:o}){let i=e.histories.length>
 1;return r("div",{class:"scroll",tabIndex:0,role:"group","aria-label":"Automatic backups, newest first",children:r("table",{children:[r("thead",{children:r("tr",
 {children:[r("th",{children:"Time"}),t&&r("th",{children:"Name"}),i&&r("th",{children:"History"}),r("th",{children:"Kind"}),r("th",{class:"num",children:"Size"}),
 r("td",{})]})}),r("tbody",{children:e.backups.toReversed().map(s=>r("tr",{children:[r("td",{children:r("code",{title:en(s.time),children:s.label})}),t&&r("td",{
@@ -602,12 +602,12 @@ l({status:"succeeded",text:h===null?"There is nothing to back up, because the da
 l({status:"failed",text:h.message})}},m=()=>{G.value={title:"Back up the database now?",lines:["The leader uploads a backup, even if nothing has changed.","Like\
  a scheduled backup, it can expire earlier backups."],request:{method:"POST",path:Kn},confirmLabel:"Back up",kind:"main",permission:"snapshot",run:async()=>{f()}}},
 d=async h=>{c.current=new AbortController;let{signal:v}=c.current;p(`Verifying ${h?.label??"the newest state"}\u2026`);try{let b=await Xe(`${Kn}/verify${h?`?${new URLSearchParams(
-{name:h.name})}`:""}`,{method:"POST",signal:v},p);l({status:b.is_valid?"succeeded":"failed",text:zl(b)})}catch(b){l({status:"failed",text:b.message})}},g=a?.status===
+{name:h.name})}`:""}`,{method:"POST",signal:v},p);l({status:b.is_valid?"succeeded":"failed",text:Ql(b)})}catch(b){l({status:"failed",text:b.message})}},g=a?.status===
 "running";return r("section",{class:"automatic",children:[r("div",{class:"toolbar",children:[r("h2",{children:"Automatic backups"}),k("backup")&&r(x,{children:[
 r("label",{children:[r("input",{type:"checkbox",checked:n,onChange:h=>o(h.currentTarget.checked)})," ","Show names"]}),r("button",{class:"plain",onClick:u,children:"\
 Refresh"}),r("button",{class:"plain",disabled:g,onClick:()=>d(),children:"Verify latest"})]}),k("snapshot")&&r("button",{class:"plain",disabled:g,onClick:m,children:"\
-Back up now\u2026"})]}),e&&e.backups.length>0&&r(Yl,{listing:e,showsNames:n,isBusy:g,verify:d}),e&&r("p",{class:"soft",children:[e.backups.length>0?N(e.backups.
-length,"backup"):"There is no backup"," at"," ",e.destination,"."]}),e?.histories.map(h=>r("p",{children:[e.histories.length>1&&r(Jl,{history:h}),Ql(h)]},h.id)),
+Back up now\u2026"})]}),e&&e.backups.length>0&&r(Xl,{listing:e,showsNames:n,isBusy:g,verify:d}),e&&r("p",{class:"soft",children:[e.backups.length>0?N(e.backups.
+length,"backup"):"There is no backup"," at"," ",e.destination,"."]}),e?.histories.map(h=>r("p",{children:[e.histories.length>1&&r(Yl,{history:h}),Jl(h)]},h.id)),
 e?.default&&e.histories.length>1&&r("p",{class:"soft",children:["An empty cluster would restore history ",e.default.history,"."]}),e?.no_default_reason&&e.histories.
 length>0&&!xn("backup_conflict")&&r("p",{class:"warning",children:["A restore needs a decision: ",e.no_default_reason]}),!k("snapshot")&&r("p",{class:"soft",children:"\
 Taking a backup requires the snapshot permission."}),!k("backup")&&r("p",{class:"soft",children:"Listing and verifying backups requires the backup permission."}),
@@ -619,11 +619,11 @@ m=>m.history===o.id&&!m.is_missing);return r("div",{"aria-hidden":"true",childre
 g=Math.round(a+(m.clientX-d.left)/d.width*c),h=ti(o.ranges,g);h&&n(h)},children:[o.gaps.map(m=>{let d=Date.parse(m.from),g=Date.parse(m.until),h=`Not restorable\
  between ${oe(d)} and ${oe(g)}`;return r("span",{class:"gap",title:h,style:{left:`${p(d)}%`,right:`${100-p(g)}%`}})}),u.map(m=>r("i",{title:`Backup ${m.label}`,
 style:{left:`${p(Date.parse(m.time))}%`}})),t!==void 0&&r("b",{style:{left:`${p(t)}%`}})]}),r("p",{class:"ends soft",children:[r("span",{children:oe(a)}),r("spa\
-n",{children:["Ticks are backups.",o.gaps.length>0&&" Hatched times cannot be restored."]}),r("span",{children:oe(l)})]})]})}var Xl="The undo either took effect completely or not at all. You can safely repeat it.";function Zl({index:e,required_flag:t}){return e!==null?"The undo made t\
-hese changes:":t?"Apart from the conflicts, the undo would make these changes:":"The undo would make these changes:"}function ec({rows_inserted:e,rows_updated:t,
-rows_deleted:n}){return e+t+n===0?"changed no rows, ignored":`inserted ${N(e,"row")}, updated ${C(t)}, deleted ${C(n)}`}function tc({positions:e,report:t}){return r(
+n",{children:["Ticks are backups.",o.gaps.length>0&&" Hatched times cannot be restored."]}),r("span",{children:oe(l)})]})]})}var Zl="The undo either took effect completely or not at all. You can safely repeat it.";function ec({index:e,required_flag:t}){return e!==null?"The undo made t\
+hese changes:":t?"Apart from the conflicts, the undo would make these changes:":"The undo would make these changes:"}function tc({rows_inserted:e,rows_updated:t,
+rows_deleted:n}){return e+t+n===0?"changed no rows, ignored":`inserted ${N(e,"row")}, updated ${C(t)}, deleted ${C(n)}`}function nc({positions:e,report:t}){return r(
 x,{children:[t.entries.map(n=>r("p",{children:[r("span",{class:"soft",children:["Entry ",n.index,n.time&&` at ${oe(Date.parse(n.time))}`,n.user&&` by ${n.user}`,
-" (",ec(n),")"]}),r("code",{children:n.sql})]})),r("p",{class:"soft",children:Zl(t)}),t.tables.map(n=>r(x,{children:[r("p",{children:[r("b",{children:n.name}),"\
+" (",tc(n),")"]}),r("code",{children:n.sql})]})),r("p",{class:"soft",children:ec(t)}),t.tables.map(n=>r(x,{children:[r("p",{children:[r("b",{children:n.name}),"\
 insert ",N(n.rows_inserted,"row"),", update ",C(n.rows_updated),", delete"," ",C(n.rows_deleted)]}),n.samples.map(o=>r("p",{class:"soft",children:r("code",{children:o})}))]})),
 t.conflicts.map(({table:n,kind:o,rows:i,examples:s})=>r("p",{class:"warn",children:["Conflict in ",n," (",o.replaceAll("_"," "),"): ",N(i,"row"),", e.g. ",s.join(
 ", ")]})),t.warnings.map(n=>r("p",{class:"warn",children:["Warning: ",n]})),t.notes.map(n=>r("p",{class:"soft",children:["Note: ",n]})),t.required_flag&&r("p",{
@@ -631,22 +631,22 @@ children:["To resolve the conflicts, run ",r("code",{children:`quorlite undo ${e
 1?`Undo entry ${e[0]}`:`Undo ${e.length} entries`,n=e.length===1?"this write":"these writes",[o,i]=_({status:"running",progress:"Replaying the log\u2026"}),s=`/\
 quorlite/undo?${new URLSearchParams({entry:e.join(",")})}`,a=async(p,u)=>{let f=m=>u?.aborted||i(m);try{f({status:"done",report:await Xe(s,{method:p,signal:u},m=>f(
 {status:"running",progress:m}))})}catch(m){let d=p==="POST"&&(!(m instanceof ft)||m.isOutcomeUnknown);f({status:"failed",error:`${m.message}
-${d?Xl:"No changes were made."}`})}};M(()=>{let p=new AbortController;return a("GET",p.signal),()=>p.abort()},[s]);let l=()=>{G.value={title:`${t}?`,lines:[`Thi\
+${d?Zl:"No changes were made."}`})}};M(()=>{let p=new AbortController;return a("GET",p.signal),()=>p.abort()},[s]);let l=()=>{G.value={title:`${t}?`,lines:[`Thi\
 s reverts the rows that ${n} changed, and keeps all other writes.`,"The undo is atomic, and is refused if a later write conflicts with it."],request:{method:"PO\
 ST",path:s},confirmLabel:"Undo",kind:"danger",permission:"load",run:()=>a("POST")}},c=o.status==="done"&&o.report.index===null&&!o.report.required_flag;return r(
 "section",{class:"restore-point","aria-label":"Undo",children:[r("h3",{children:t}),r("div",{role:"status",children:[o.status==="running"&&r("p",{class:"soft",children:o.
-progress}),o.status==="done"&&r(tc,{positions:e,report:o.report})]}),c&&!k("load")&&r("p",{class:"soft",children:"An undo requires the load permission."}),c&&k(
+progress}),o.status==="done"&&r(nc,{positions:e,report:o.report})]}),c&&!k("load")&&r("p",{class:"soft",children:"An undo requires the load permission."}),c&&k(
 "load")&&r("p",{children:r("button",{class:"plain",onClick:l,children:["Undo ",n,"\u2026"]})}),o.status==="failed"&&r("p",{class:"error",role:"alert",children:o.
-error})]})}var nc="The restore either took effect completely or not at all. Check the data before you repeat it.",oi=({position:e,time:t})=>({at:e.replace(/\d+$/,n=>String(
+error})]})}var rc="The restore either took effect completely or not at all. Check the data before you repeat it.",oi=({position:e,time:t})=>({at:e.replace(/\d+$/,n=>String(
 Number(n)-1)),description:`before entry ${e}`,time:Date.parse(t)}),si=e=>({at:e,description:`at ${oe(Date.parse(e))}`,time:Date.parse(e)}),ii=(e,t)=>`/quorlite/\
-restore/tables?${new URLSearchParams({tables:t,at:e})}`,rc=e=>new Date(e-new Date(e).getTimezoneOffset()*6e4).toISOString().slice(0,19);async function ai(e,t,n,o){
+restore/tables?${new URLSearchParams({tables:t,at:e})}`,oc=e=>new Date(e-new Date(e).getTimezoneOffset()*6e4).toISOString().slice(0,19);async function ai(e,t,n,o){
 try{return await Xe(t,{method:e,signal:o},n)}catch(i){throw i instanceof ft?new Error(`${i.message}
-${e==="POST"&&i.isOutcomeUnknown?nc:"No changes were made."}`):i}}function oc({plan:e,addTable:t}){return r(x,{children:[e.tables.map(n=>r("p",{children:[r("b",
+${e==="POST"&&i.isOutcomeUnknown?rc:"No changes were made."}`):i}}function sc({plan:e,addTable:t}){return r(x,{children:[e.tables.map(n=>r("p",{children:[r("b",
 {children:n.name}),[`insert ${N(n.rows_inserted,"row")}`,`update ${C(n.rows_updated)}`,`delete ${C(n.rows_deleted)}`,...n.schema_changes].join(", ")]})),e.foreign_key_violations.
 map(({table:n,parent:o,rows:i})=>r("p",{class:"warn",children:["The restore leaves ",N(i,"row")," in ",n," without a parent row in ",o,"."]})),e.warnings.map(n=>r(
 "p",{class:"warn",children:["Warning: ",n]})),e.notes.map(n=>r("p",{class:"soft",children:["Note: ",n]})),e.child_tables.map(n=>r("p",{children:["Child table ",
 n.name," may need a restore too: ",N(n.rows_inserted,"row")," missing,"," ",C(n.rows_updated)," changed.",r("button",{class:"plain",onClick:()=>t(n.name),children:[
-"Add ",n.name]})]}))]})}function sc({restorePoint:e}){let[t,n]=_(""),[o,i]=_({}),s=q(null),a=q(!1),l=ii(e.at,t);de(()=>(i({}),a.current&&p(),a.current=!1,()=>s.
+"Add ",n.name]})]}))]})}function ic({restorePoint:e}){let[t,n]=_(""),[o,i]=_({}),s=q(null),a=q(!1),l=ii(e.at,t);de(()=>(i({}),a.current&&p(),a.current=!1,()=>s.
 current?.abort()),[l]);let c=h=>{a.current=!0,n(`${t}, ${h}`)},p=async()=>{s.current=new AbortController;let{signal:h}=s.current,v=b=>h.aborted||i(b);v({progress:"\
 Reconstructing the database\u2026"});try{v({plan:await ai("GET",l,b=>v({progress:b}),h)})}catch(b){v({error:b.message})}},u=h=>{let v=h.tables.map(w=>w.name).join(
 ", "),b=ii(h.restore_point.at,t);G.value={title:`Restore ${v}?`,lines:[`This restores the state ${e.description}. All later changes to ${v} are lost.`,"The rest\
@@ -660,12 +660,12 @@ name}))}),r("button",{class:"plain",disabled:!t.trim()||!!f,onClick:p,children:"
 u(d),children:"Restore\u2026"})]}),r("div",{role:"status",children:[f&&r("p",{class:"soft",children:f}),!f&&!d&&!m&&r("p",{class:"soft",children:t.trim()?"Click\
  Preview to see what would change. A restore requires a preview of the same tables and time.":"To restore tables, enter their names and click Preview."}),d&&!k(
 "load")&&r("p",{class:"soft",children:"Restoring tables requires the load permission."}),d&&r("p",{class:"soft",children:g?"The restore made these changes:":"Th\
-e restore would make these changes:"}),d&&r(oc,{plan:d,addTable:c})]}),m&&r("p",{class:"error",role:"alert",children:m})]})}function li({listing:e}){let[t,n]=_(
+e restore would make these changes:"}),d&&r(sc,{plan:d,addTable:c})]}),m&&r("p",{class:"error",role:"alert",children:m})]})}function li({listing:e}){let[t,n]=_(
 {status:"idle"}),[o,i]=_(""),[s,a]=_(""),[l,c]=_(null),p=l?.kind==="restore"?l.point:null,u=l?.kind==="undo"?l.positions:[],f=y=>c(y.length>0?{kind:"undo",positions:y}:
 null),m=y=>f(u.includes(y)?u.filter(R=>R!==y):[...u,y]),d=y=>c({kind:"restore",point:y}),g=q(null);M(()=>()=>g.current?.abort(),[]);let h=async()=>{g.current?.abort(),
 g.current=new AbortController;let{signal:y}=g.current,R=ee=>y.aborted||n(ee),O=new URLSearchParams({contains:o});s&&O.set("at",new Date(s).toISOString()),R({status:"\
 running",progress:"Searching\u2026"});try{let ee=await Xe(`/quorlite/archive?${O}&progress`,{signal:y},E=>R({status:"running",progress:E}));R({status:"done",result:ee})}catch(ee){
-R({status:"failed",error:ee.message})}},v=y=>{d(si(y)),a(rc(Date.parse(y)))},b=t.status==="done"?t.result:null,w=b?.entries??[];return r("section",{class:"archi\
+R({status:"failed",error:ee.message})}},v=y=>{d(si(y)),a(oc(Date.parse(y)))},b=t.status==="done"?t.result:null,w=b?.entries??[];return r("section",{class:"archi\
 ve",children:[r("h2",{children:"Point-in-time recovery"}),e&&r(ni,{listing:e,selectedMs:p?.time,selectTime:v}),r("form",{onSubmit:y=>{y.preventDefault(),h()},children:[
 r("label",{children:["Statements containing"," ",r("input",{placeholder:"DELETE FROM customers",value:o,onInput:y=>i(y.currentTarget.value)})]}),r("label",{children:[
 "in the hour before"," ",r("input",{type:"datetime-local",step:"1",value:s,onInput:y=>a(y.currentTarget.value)})]}),r("button",{class:"plain",children:"Find"}),
@@ -678,18 +678,18 @@ matching statements in that hour."})]}),b?.gaps.map(({message:y})=>r("p",{class:
 y.user&&r("span",{class:"soft",children:["(by ",y.user,") "]}),y.has_error&&r("b",{class:"failed",children:"Returned an error"})," ",y.text]}),r("button",{"aria\
 -pressed":u.includes(y.position),onClick:()=>f(u.includes(y.position)?[]:[y.position]),children:"Undo\u2026"}),r("button",{"aria-pressed":p?.at===oi(y).at,onClick:()=>d(
 oi(y)),children:"Before this\u2026"})]})),b?.has_more&&r("li",{class:"soft",children:"There are older entries. Narrow the search or choose an earlier time."})]}),
-u.length>0&&r(ri,{positions:u},u.join()),p&&r(sc,{restorePoint:p})]})}async function ci(e){let t=new Uint8Array(await e.slice(0,16).arrayBuffer());if(t.length===0)throw new Error("The file is empty.");let n=t[0]===31&&t[1]===139,o=new TextDecoder().
-decode(n?await ic(e):t);if(o.startsWith("PGDMP")||o.startsWith("toc.dat\0")||n&&o.startsWith(`--
+u.length>0&&r(ri,{positions:u},u.join()),p&&r(ic,{restorePoint:p})]})}async function ci(e){let t=new Uint8Array(await e.slice(0,16).arrayBuffer());if(t.length===0)throw new Error("The file is empty.");let n=t[0]===31&&t[1]===139,o=new TextDecoder().
+decode(n?await ac(e):t);if(o.startsWith("PGDMP")||o.startsWith("toc.dat\0")||n&&o.startsWith(`--
 -- PostgreSQL`))throw new Error("This is a PostgreSQL dump, which SQLite cannot load. To migrate the database, see docs/guides/postgresql.md.");if(n)throw new Error(
 "This file is compressed with gzip. Decompress it first.");if(o==="SQLite format 3\0")return"SQLite file";if(t.includes(0))throw new Error("This is neither a SQ\
-Lite file nor SQL text.");return"SQL text"}async function ic(e){let t=e.stream().pipeThrough(new DecompressionStream("gzip")).getReader();try{let{value:n}=await t.
+Lite file nor SQL text.");return"SQL text"}async function ac(e){let t=e.stream().pipeThrough(new DecompressionStream("gzip")).getReader();try{let{value:n}=await t.
 read();return await t.cancel(),n}catch{return}}var Kr=(e,t)=>e==="SQLite file"&&t===1?"/boot":"/db/load";function ui(e,t,n,o,i){return new Promise((s,a)=>{let l=new XMLHttpRequest;
 l.open("POST",pe(n)),l.setRequestHeader("content-type",t==="SQLite file"?"application/octet-stream":"text/plain"),l.setRequestHeader("x-quorlite-console","1");for(let[
 c,p]of Object.entries(ur()))l.setRequestHeader(c,p);l.upload.onprogress=({loaded:c,total:p})=>o({sent:c,total:p,isSent:!1}),l.upload.onload=()=>o({sent:e.size,total:e.
 size,isSent:!0}),l.onerror=()=>a(new Error("The connection to the node was lost. Check whether the data was restored before you retry.")),l.onabort=()=>a(new Error(
 "Upload canceled. The database was not changed.")),l.onload=()=>{let c=l.responseText.trim();if(!dr(l.status,l.getResponseHeader("content-type")))return a(new Error(
-c||`The node returned HTTP ${l.status}.`));let p=ac(c);return p?a(new Error(p)):s()},i.addEventListener("abort",()=>l.abort()),l.send(e)})}function ac(e){if(!e)
-return;let{error:t,results:n=[]}=JSON.parse(e);return t??n.find(o=>o.error)?.error}var jr=({name:e,severity:t})=>t==="critical"&&/^(backup|archive)_/.test(e);function lc(e){if(!e&&je.value)return{level:"",title:"This read replica has no backup\
+c||`The node returned HTTP ${l.status}.`));let p=lc(c);return p?a(new Error(p)):s()},i.addEventListener("abort",()=>l.abort()),l.send(e)})}function lc(e){if(!e)
+return;let{error:t,results:n=[]}=JSON.parse(e);return t??n.find(o=>o.error)?.error}var jr=({name:e,severity:t})=>t==="critical"&&/^(backup|archive)_/.test(e);function cc(e){if(!e&&je.value)return{level:"",title:"This read replica has no backup\
  configuration.",text:"The voters manage automatic backups."};let t=A.value?.last_backup_time;if(!e)return{level:"",title:"Automatic backups are disabled.",text:`\
 Start each node with -auto-backup FILE, and the leader will upload backups automatically. Set "continuous": true in that file to enable point-in-time recovery. \
 Alternatively, run the command below from cron.${t?` The last backup was taken from this node at ${at(Date.parse(t))}.`:""}`};let n=Go(e.upload_destination??""),
@@ -701,22 +701,22 @@ ast successful backup was at ${at(a)}`:""}.`,text:`${e.last_error}. ${i}`};if(!(
 now()-a)/1e3,c=(A.value?.store.raft?.applied_index??0)-Number(e.last_index??0),p=c>0?`${N(c,"log entry has","log entries have")} been written since the last bac\
 kup.`:"Nothing has been written since the last backup.";return{level:e.overdue?"warn":"",title:`Backed up ${j(l)} ago.`,text:`${i} ${p}`}}function Ct({group:e,label:t,
 description:n,onChange:o,...i}){return r("label",{class:"choice",children:[r("input",{...e?{type:"radio",name:e}:{type:"checkbox"},...i,onChange:s=>o(s.currentTarget.
-checked)}),r("b",{children:t}),r("span",{children:n})]})}function cc({tables:e,setTables:t}){return r("fieldset",{class:"tables",children:[r("legend",{children:"\
+checked)}),r("b",{children:t}),r("span",{children:n})]})}function uc({tables:e,setTables:t}){return r("fieldset",{class:"tables",children:[r("legend",{children:"\
 Only these tables"}),(H.value?.tables??[]).filter(n=>n.type==="table").map(({name:n})=>r("label",{children:[r("input",{type:"checkbox",checked:e.includes(n),onChange:o=>t(
-o.currentTarget.checked?[...e,n]:e.filter(i=>i!==n))})," ",n]}))]})}function uc(){let[e,t]=_("sqlite3"),[n,o]=_({vacuum:!1,deleteMode:!1,gzip:!1,local:!1}),[i,s]=_(
+o.currentTarget.checked?[...e,n]:e.filter(i=>i!==n))})," ",n]}))]})}function dc(){let[e,t]=_("sqlite3"),[n,o]=_({vacuum:!1,deleteMode:!1,gzip:!1,local:!1}),[i,s]=_(
 []),a=d=>({checked:n[d],onChange:g=>o({...n,[d]:g})}),l=(st.value?.get("quorlite_database_bytes")??0)+(st.value?.get("quorlite_wal_bytes")??0),c=[n.vacuum?"vacu\
 um":n.deleteMode&&"fmt=delete"],p=["fmt=sql",i.length>0&&`tables=${i.map(encodeURIComponent).join()}`],u=[...e==="sql"?p:c,n.gzip&&"compress",n.local&&"noleader"].
 filter(Boolean),f=`backup.${e}${n.gzip?".gz":""}`,m=`/db/backup${u.length?`?${u.join("&")}`:""}`;return r("section",{children:[r("h2",{children:"Download"}),r(Ct,
 {group:"format",label:"SQLite file",description:l?`${X(l)} on disk`:"",checked:e==="sqlite3",onChange:()=>t("sqlite3")}),r(Ct,{group:"format",label:"SQL text",description:i.
 length>0?`only ${N(i.length,"table")}`:"all tables",checked:e==="sql",onChange:()=>t("sql")}),r("details",{children:[r("summary",{children:"More options"}),e===
-"sql"?r(cc,{tables:i,setTables:s}):r(x,{children:[r(Ct,{label:"Vacuum",description:"smaller; needs disk space for a second copy on the node",...a("vacuum")}),r(
+"sql"?r(uc,{tables:i,setTables:s}):r(x,{children:[r(Ct,{label:"Vacuum",description:"smaller; needs disk space for a second copy on the node",...a("vacuum")}),r(
 Ct,{label:"DELETE journal mode",description:"can be opened from a read-only directory",...a("deleteMode"),checked:n.deleteMode||n.vacuum,disabled:n.vacuum})]}),
 r(Ct,{label:"gzip",description:"decompress the file before you restore it",...a("gzip")}),r(Ct,{label:"From this node",description:"bypasses the leader; may be \
-missing the latest writes",...a("local")})]}),r("p",{children:r("a",{class:"button",href:pe(m),download:f,children:"Download"})})]})}function dc({upload:e,cancel:t}){
+missing the latest writes",...a("local")})]}),r("p",{children:r("a",{class:"button",href:pe(m),download:f,children:"Download"})})]})}function pc({upload:e,cancel:t}){
 let{file:n,kind:o,startedAt:i,progress:s}=e,a=(Date.now()-i)/1e3,l=s.sent>0?a*(s.total-s.sent)/s.sent:0;return r("div",{class:"upload",role:"status",children:[r(
 "p",{children:[r("b",{children:n.name})," ",r("span",{class:"soft",children:o})]}),r("progress",{max:s.total||1,value:s.sent,"aria-label":"Upload progress"}),r(
 "p",{class:"num soft",children:[s.isSent?`Uploaded ${X(s.total)}. Validating\u2026`:`${X(s.sent)} of ${X(s.total)}, about ${j(l)} left`,!s.isSent&&r("button",{onClick:t,
-children:"Cancel"})]})]})}function pc(){let[e,t]=_(null),[n,o]=_(""),[i,s]=_(!1),a=q(null),l=q(null),c=U.value.length,p=async(m,d)=>{let g=Date.now();l.current=
+children:"Cancel"})]})]})}function mc(){let[e,t]=_(null),[n,o]=_(""),[i,s]=_(!1),a=q(null),l=q(null),c=U.value.length,p=async(m,d)=>{let g=Date.now();l.current=
 new AbortController;let h=v=>t({file:m,kind:d,startedAt:g,progress:v});h({sent:0,total:m.size,isSent:!1});try{await ui(m,d,Kr(d,c),h,l.current.signal),Z(d==="SQ\
 L text"?`Executed ${m.name}.`:`Restored the database from ${m.name}.`),location.hash="data"}catch(v){o(v.message)}t(null)},u=async m=>{if(o(""),!!m)try{let d=await ci(
 m),g=c===1?"this node":c?`all ${c} nodes`:"all nodes";G.value={title:d==="SQL text"?`Run ${m.name}?`:`Replace the database with ${m.name}?`,lines:[d==="SQL text"?
@@ -724,19 +724,19 @@ m),g=c===1?"this node":c?`all ${c} nodes`:"all nodes";G.value={title:d==="SQL te
 here is a -wal or -journal file next to this file, upload a copy made with the .backup command of sqlite3 instead."]:[],r(x,{children:[r("a",{href:pe("/db/backu\
 p"),download:"before.sqlite3",children:"Download a backup of the current data"})," ","first."]})],request:{method:"POST",path:Kr(d,c),body:`@${m.name}`},confirmLabel:d===
 "SQL text"?"Run script":"Replace",kind:"danger",permission:"load",run:async()=>{p(m,d)}}}catch(d){o(d.message)}};return r("section",{children:[r("h2",{children:"\
-Restore from a file"}),e?r(dc,{upload:e,cancel:()=>l.current?.abort()}):r("div",{class:`upload drop ${i?"over":""}`,onDragOver:m=>{m.preventDefault(),s(!0)},onDragLeave:()=>s(
+Restore from a file"}),e?r(pc,{upload:e,cancel:()=>l.current?.abort()}):r("div",{class:`upload drop ${i?"over":""}`,onDragOver:m=>{m.preventDefault(),s(!0)},onDragLeave:()=>s(
 !1),onDrop:m=>{m.preventDefault(),s(!1),u(m.dataTransfer?.files[0])},children:[r("p",{children:[r("span",{class:"soft",children:"Drop a SQLite file or SQL text \
 here."}),r("button",{class:"plain",onClick:()=>a.current?.click(),children:"Choose a file\u2026"})]}),r("input",{ref:a,type:"file",hidden:!0,"aria-label":"File \
 to load",onChange:m=>{u(m.currentTarget.files?.[0]),m.currentTarget.value=""}})]}),n&&r("p",{class:"error",role:"alert",children:n}),r("p",{class:"soft",children:[
 "Nothing changes until the file is fully uploaded and validated. It then replaces the database on"," ",c===1?"this node":c?`all ${C(c)} nodes`:"all nodes","."]})]})}
-function di(){let[e,t]=_(null);M(()=>{ae()},[]);let n=Ir(We.value.filter(jr))??lc(A.value?.auto_backups),o=A.value!==null&&!A.value.auto_backups,i=U.value.find(
+function di(){let[e,t]=_(null);M(()=>{ae()},[]);let n=Ir(We.value.filter(jr))??cc(A.value?.auto_backups),o=A.value!==null&&!A.value.auto_backups,i=U.value.find(
 a=>a.voter&&a.reachable),s=`quorlite backup download backup.sqlite3 --host ${pe("/").slice(0,-1)}`;return r("section",{class:"page backup",children:[r("div",{class:`\
 headline ${n.level}`,children:r("div",{role:"status",children:[r("h1",{children:A.value?n.title:"Backup"}),r("p",{children:A.value&&n.text}),r(Wr,{health:n}),o&&
 je.value&&i&&r("p",{children:r("a",{href:Se(i,"#backup"),children:["Open this page on ",i.id]})}),o&&!je.value&&r("p",{class:"command",children:[r("code",{children:s}),
 r("button",{onClick:()=>V(s),children:"Copy"})]})]})}),!D.value&&A.value?.auto_backups&&r(ei,{listing:e,setListing:t}),!D.value&&A.value?.auto_backups&&k("backu\
-p")&&r(li,{listing:e}),!D.value&&r("div",{class:"pair",children:[k("backup")?r(uc,{}):r("p",{class:"soft",children:"Downloading backups requires the backup perm\
-ission."}),k("load")?r(pc,{}):r("p",{class:"soft",children:"Restoring the database requires the load permission."})]})]})}var tn=200,xe=S({}),mc=e=>["rowid","_rowid_","oid"].find(t=>e.columns.every(n=>n.name.toLowerCase()!==t))??"rowid";function Et(e){if(e.type!=="table")return[];let t=br(
-e),n=t.map(s=>e.columns.find(a=>a.name===s));return n.length===1&&n[0]?.type==="integer"||e.withoutRowid||t.length>0&&n.every(s=>s?.notNull)?t.map(ne):[mc(e)]}function nn(e,t){
+p")&&r(li,{listing:e}),!D.value&&r("div",{class:"pair",children:[k("backup")?r(dc,{}):r("p",{class:"soft",children:"Downloading backups requires the backup perm\
+ission."}),k("load")?r(mc,{}):r("p",{class:"soft",children:"Restoring the database requires the load permission."})]})]})}var tn=200,xe=S({}),fc=e=>["rowid","_rowid_","oid"].find(t=>e.columns.every(n=>n.name.toLowerCase()!==t))??"rowid";function Et(e){if(e.type!=="table")return[];let t=br(
+e),n=t.map(s=>e.columns.find(a=>a.name===s));return n.length===1&&n[0]?.type==="integer"||e.withoutRowid||t.length>0&&n.every(s=>s?.notNull)?t.map(ne):[fc(e)]}function nn(e,t){
 return typeof e=="string"&&/^x'([0-9a-f]{2})*'$/i.test(e)?ze(e):e instanceof me&&!Number.isFinite(Number(e))?e.text:(t.push(e),"?")}async function pi(e,t,n,o){let i=Et(
 e),s=e.columns.map(b=>ne(b.name)),a=n?.direction==="newer",l=[],c=t.trim()?[`(${t}
 )`]:[],p=b=>b.length===1?b[0]:`(${b.join(", ")})`;n&&i.length&&c.push(`${p(i)} ${a?">":"<"} ${p(n.key.map(b=>nn(b,l)))}`);let u=i.length?` ORDER BY ${i.map(b=>`${b}\
@@ -756,11 +756,11 @@ let t=e.map(a=>hi(a)),n=e.map(Jr).join(";");jn.text!==n&&(jn={text:n,key:Ge()});
 code==="outcome_unknown")throw new Error("The outcome of this write is unknown. It is safe to save again: the changes will not be applied twice.");let i=o.error??
 o.results.find(a=>a.error)?.error;if(jn={text:"",key:""},i)throw new Error(`${i}
 No changes were saved.`);let s=e.filter((a,l)=>!o.results[l]?.rows_affected);return zr(e),{index:o.index,savedCount:e.length-s.length,conflicts:s}}addEventListener(
-"beforeunload",e=>{ke.value.size>0&&e.preventDefault()});var zn=new Set([""]);function Te(e,t=""){return zn.add(t),`#data/${encodeURIComponent(e)}${t&&`/${encodeURIComponent(t)}`}`}var bi=2,Gn=104,fc=[8,175];function vi({
-slot:e,isAbove:t,related:n,isCentered:o}){let i=o?92:fc[e]??0,s=i+Gn/2+.5,a=o?s:e===0?116.5:171.5,[l,c,p]=t?[30,51,70]:[141,117,100],u=e===1&&!o,f=m=>m.length>14?
+"beforeunload",e=>{ke.value.size>0&&e.preventDefault()});var zn=new Set([""]);function Te(e,t=""){return zn.add(t),`#data/${encodeURIComponent(e)}${t&&`/${encodeURIComponent(t)}`}`}var bi=2,Gn=104,hc=[8,175];function vi({
+slot:e,isAbove:t,related:n,isCentered:o}){let i=o?92:hc[e]??0,s=i+Gn/2+.5,a=o?s:e===0?116.5:171.5,[l,c,p]=t?[30,51,70]:[141,117,100],u=e===1&&!o,f=m=>m.length>14?
 `${m.slice(0,13)}\u2026`:m;return r("a",{href:Te(n.table),children:[r("path",{d:`M${s} ${l}V${c}H${a}V${p}`}),r("circle",{cx:t?s:a,cy:t?30.5:100.5,r:"3"}),r("re\
 ct",{x:i+.5,y:t?.5:141.5,width:Gn,height:"26",rx:"3"}),r("text",{x:i+Gn/2,y:t?18:159,"text-anchor":"middle",children:f(n.table)}),r("text",{class:"on",x:u?s-4:s+
-4,y:t?46:134,"text-anchor":u?"end":"start",children:f(n.on)})]})}function hc({table:e}){let t=e.foreignKeys.map(a=>({table:a.table,on:a.from.join(", ")})),n=a=>a.
+4,y:t?46:134,"text-anchor":u?"end":"start",children:f(n.on)})]})}function gc({table:e}){let t=e.foreignKeys.map(a=>({table:a.table,on:a.from.join(", ")})),n=a=>a.
 table.toLowerCase()===e.name.toLowerCase(),o=(H.value?.tables??[]).flatMap(a=>a===e?[]:a.foreignKeys.filter(n).map(l=>({table:a.name,on:l.from.join(", ")})));if(t.
 length+o.length===0)return r("p",{class:"soft first",children:"None."});if(t.length>bi||o.length>bi)return r("ul",{class:"columns two",children:[t.map(a=>r("li",
 {children:[r("b",{children:a.on}),r("span",{children:["\u2192 ",r("a",{href:Te(a.table),children:a.table})]})]})),o.map(a=>r("li",{children:[r("b",{children:r("\
@@ -771,7 +771,7 @@ height:"26",rx:"3"}),r("text",{x:"144",y:"88","text-anchor":"middle",children:e.
 let[t,n]=_(!1),o=s=>{let a=e.columns.find(u=>u.name===s),l=e.foreignKeys.find(u=>u.from.includes(s)),c=e.indexes.some(u=>u.unique&&!u.isExplicit&&u.columns.length===
 1&&u.columns[0]===s&&!a?.key);return[...[a?.key&&"primary key",a?.notNull&&!a.key&&"not null",c&&"unique",a?.generated&&"generated",a?.default&&`default ${a.default}`].
 filter(Boolean),l&&`\u2192 ${l.table}`].filter(Boolean).join(", ")},i=e.indexes.filter(s=>s.isExplicit);return r("aside",{class:"structure","aria-label":`Struct\
-ure of ${e.name}`,tabIndex:0,children:[r("h2",{children:"Foreign keys"}),r(hc,{table:e}),r("h2",{children:"Columns"}),r("ul",{class:"columns",children:e.columns.
+ure of ${e.name}`,tabIndex:0,children:[r("h2",{children:"Foreign keys"}),r(gc,{table:e}),r("h2",{children:"Columns"}),r("ul",{class:"columns",children:e.columns.
 map(s=>r("li",{children:[r("b",{title:s.name,children:s.name}),r("span",{children:s.type}),r("span",{title:o(s.name),children:o(s.name)})]}))}),i.length>0&&r("h\
 2",{children:"Indexes"}),r("ul",{class:"columns two",children:i.map(s=>r("li",{children:[r("b",{title:s.name,children:s.name}),r("span",{children:[s.columns.join(
 ", "),s.unique&&", unique"]})]}))}),e.triggers.length>0&&r("h2",{children:"Triggers"}),r("ul",{class:"columns two",children:e.triggers.map(s=>r("li",{children:[
@@ -780,23 +780,23 @@ toLowerCase()??""})]}))}),r("p",{children:r("button",{class:"link","aria-expande
 r(x,{children:[r("pre",{class:"create",children:e.sql}),r("button",{class:"plain",onClick:()=>V(e.sql),children:"Copy"})]})]})}function yi(e,t){let n=new Set,o=new Set,i=new Set([e.name]);for(let a of i)for(let l of t)for(let c of l.foreignKeys)c.table.toLowerCase()===a.toLowerCase()&&(c.
 onDelete==="CASCADE"?(n.add(l.name),i.add(l.name)):(c.onDelete==="SET NULL"||c.onDelete==="SET DEFAULT")&&o.add(l.name));let s=[];return n.size>0&&s.push(`delet\
 es all related rows in ${_e([...n])}`),o.size>0&&s.push(`resets the references in ${_e([...o])}`),s.length>0?`The delete cascades: it also ${s.join(", and ")}.`:
-""}var gc=e=>e.default!==null?e.default:e.key&&e.type==="integer"?"auto":e.notNull?"":"NULL";function wi({table:e,close:t}){let[n,o]=_({}),[i,s]=_(""),a=q(Ge()),l=e.
+""}var bc=e=>e.default!==null?e.default:e.key&&e.type==="integer"?"auto":e.notNull?"":"NULL";function wi({table:e,close:t}){let[n,o]=_({}),[i,s]=_(""),a=q(Ge()),l=e.
 columns.filter(p=>!p.generated),c=async()=>{let p=l.filter(d=>n[d.name]),u=[],f=p.map(d=>{let g=n[d.name]??"";return nn(/char|clob|text/.test(d.type)?g:St(g),u)}),
 m=p.length?`(${p.map(d=>ne(d.name)).join(", ")}) VALUES (${f.join(", ")})`:"DEFAULT VALUES";try{let d=await qe("/db/execute",[{sql:`INSERT INTO ${ne(e.name)} ${m}`,
 values:u}],()=>!0,{headers:{"idempotency-key":a.current}});d.code!=="outcome_unknown"&&(a.current=Ge());let g=d.error??d.results[0]?.error;if(g)throw new Error(
 g);Z(`1 row inserted at log index ${C(d.index)}.`),t(!0)}catch(d){s(d.message)}};return r($e,{label:`Insert a row into ${e.name}`,class:"insert",onClose:()=>t(!1),
 children:[r("h2",{children:["Insert a row into ",e.name]}),r("form",{onSubmit:p=>{p.preventDefault(),c()},children:[r("div",{class:"fields",children:l.map((p,u)=>r(
-"label",{children:[r("code",{children:p.name}),r("span",{class:"faint",children:p.type}),r("input",{autofocus:u===0,value:n[p.name]??"",placeholder:gc(p),autocomplete:"\
+"label",{children:[r("code",{children:p.name}),r("span",{class:"faint",children:p.type}),r("input",{autofocus:u===0,value:n[p.name]??"",placeholder:bc(p),autocomplete:"\
 off",spellcheck:!1,onInput:f=>{o({...n,[p.name]:f.currentTarget.value}),a.current=Ge()}})]}))}),i&&r("p",{class:"error",role:"alert",children:i}),r("button",{type:"\
-button",class:"plain",onClick:()=>t(!1),children:"Cancel"}),r("button",{class:"write",children:"Insert row"})]})]})}var bc={rows:[],hasNewer:!1,hasOlder:!1},vc=64*1024,_c=(e,t,n,o)=>{let i=e.columns[t]?.type??"";return(/char|clob|text/.test(i)||i===""&&typeof o=="string")&&!(o instanceof
+button",class:"plain",onClick:()=>t(!1),children:"Cancel"}),r("button",{class:"write",children:"Insert row"})]})]})}var vc={rows:[],hasNewer:!1,hasOlder:!1},_c=64*1024,yc=(e,t,n,o)=>{let i=e.columns[t]?.type??"";return(/char|clob|text/.test(i)||i===""&&typeof o=="string")&&!(o instanceof
 Uint8Array)?n:St(n)};function Si(e,t,n){let o=`DROP ${e.toUpperCase()} ${ne(t)}`,i=lt([ut(),{sql:o}]);G.value={title:`Drop ${e} ${t}?`,lines:[e==="table"?`The t\
 able and ${n?`its ${N(n,"row")}`:"all its rows"} will be deleted on every node.`:"No rows are deleted.",...e==="table"?Ln():[],"You can get it back only by rest\
 oring a backup."],request:{method:"POST",path:"/db/execute",type:"application/json",body:i},confirmLabel:`Drop ${e}`,kind:"danger",requiredText:e==="table"?t:void 0,
 permission:"execute",run:async()=>{let s=await qe("/db/execute",[{sql:o}],()=>!0),a=s.error??s.results[0]?.error;if(a)throw new Error(a);Z(`Dropped ${t}.`),e!==
-"index"&&(location.hash="data"),await ae()}}}function yc({grid:e,editing:t,onDone:n}){let o=q(null),i=e.cellBox(t.row,t.column);if(de(()=>o.current?.select(),[]),
+"index"&&(location.hash="data"),await ae()}}}function wc({grid:e,editing:t,onDone:n}){let o=q(null),i=e.cellBox(t.row,t.column);if(de(()=>o.current?.select(),[]),
 !i)return null;let s=a=>{a.stopPropagation(),a.key==="Escape"&&n(null),a.key==="Enter"&&!a.isComposing&&n(o.current?.value??"")};return r("input",{ref:o,class:"\
 cell-field mono","aria-label":"New value",style:{left:`${i.left}px`,top:`${i.top}px`,width:`${Math.max(120,i.width)}px`},defaultValue:t.text,spellcheck:!1,onKeyDown:s,
-onBlur:a=>n(a.currentTarget.value===t.text?null:a.currentTarget.value)})}function wc({table:e,onSaved:t}){let[n,o]=_({busy:!1,error:""}),i=Vn(e),s=mn(async()=>{
+onBlur:a=>n(a.currentTarget.value===t.text?null:a.currentTarget.value)})}function Sc({table:e,onSaved:t}){let[n,o]=_({busy:!1,error:""}),i=Vn(e),s=mn(async()=>{
 o({busy:!0,error:""});try{let f=await gi(Vn(e));o({busy:!1,error:""}),f.savedCount&&Z(`${N(f.savedCount,"row")} changed at log index ${C(f.index)}.`),t(f.conflicts)}catch(f){
 o({busy:!1,error:f.message})}},[e,t]);if(M(()=>{let f=m=>{(m.ctrlKey||m.metaKey)&&m.key==="Enter"&&Vn(e).length&&!document.querySelector("dialog[open]")&&s()};return addEventListener(
 "keydown",f),()=>removeEventListener("keydown",f)},[s]),i.length===0)return null;let a=i.reduce((f,m)=>f+m.changes.size,0),l=i.filter(f=>f.isDeleted).length,c=[
@@ -806,7 +806,7 @@ a>0&&`${N(a,"cell")} changed`,l>0&&`${N(l,"row")} deleted`].filter(Boolean).join
 "kbd",{children:"Ctrl \u21B5"})]})]}),p&&r("p",{class:"warning",role:"status",children:p}),r("pre",{tabIndex:0,children:as(i.map(f=>`${Jr(f)};`).join(`
 `)).map((f,m)=>m%2===0?f:f.startsWith("'")?r("i",{children:f}):r("b",{children:f}))}),n.error&&r("p",{class:"error",role:"alert",children:n.error}),r("p",{children:u?
 "Saving requires a reachable leader. Your changes are kept in this tab.":"If another client has changed a row, the console reports the conflict and does not ove\
-rwrite the row."})]})}function Sc({table:e,onInserted:t,filter:n}){let[o,i]=_(!1),s=xe.value[e.name],a=k("execute"),l=e.type==="view"?"view":"table",c=[{name:"C\
+rwrite the row."})]})}function xc({table:e,onInserted:t,filter:n}){let[o,i]=_(!1),s=xe.value[e.name],a=k("execute"),l=e.type==="view"?"view":"table",c=[{name:"C\
 opy CREATE statement",run:()=>{V(e.sql)}},...a?e.indexes.filter(u=>u.isExplicit).map(u=>({name:`Drop index ${u.name}\u2026`,red:!0,run:()=>Si("index",u.name,null)})):
 [],...a?[{name:`Drop ${l}\u2026`,red:!0,run:()=>Si(l,e.name,s)}]:[]],p=()=>Tt(`SELECT ${e.columns.map(u=>ne(u.name)).join(", ")}
 FROM ${ne(e.name)}${n?`
@@ -819,75 +819,75 @@ r(wi,{table:e,close:u=>{i(!1),u&&t()}})]})}function xi({table:e,filter:t}){let[n
 h]=_(0),v=q(null),b=k("execute")&&Et(e).length>0,w=mn(async T=>{let $=it.value?"none":"weak";try{o(await pi(e,t,T,$)),p("")}catch(W){p(W.message)}},[e,t]);M(()=>{
 w(i)},[i,w]),M(()=>{t&&$t(e,t,"1s").then(d)},[e,t]);let y=mn((T=[])=>{let $=T.map(W=>W.row.key.map(ye).join(", "));$.length&&Z(`Row ${$.join("; ")} was changed \
 by another client and was not overwritten.`,"alert"),w(i),$t(e,"","200ms").then(W=>xe.value={...xe.value,[e.name]:W})},[w,i,e]),R=T=>{let $=T==="older"?n?.rows.
-at(-1):n?.rows[0];$&&(l(Math.max(1,T==="older"?a+(n?.rows.length??0):a-tn)),s({key:$.key,direction:T}))},{rows:O}=n??bc,ee=t?m:xe.value[e.name],E=Et(e),B={columns:e.
+at(-1):n?.rows[0];$&&(l(Math.max(1,T==="older"?a+(n?.rows.length??0):a-tn)),s({key:$.key,direction:T}))},{rows:O}=n??vc,ee=t?m:xe.value[e.name],E=Et(e),B={columns:e.
 columns.map(T=>T.name),numbered:!1,label:`Rows of ${e.name}`,value:(T,$)=>{let W=O[T];return W?Qr(e,W,$):null},mark:(T,$)=>{let W=O[T]&&Rt(e,O[T]);return W?$<0?
 `changed ${W.isDeleted?"removed":""}`:W.changes.has($)?"edited":"":""},link:(T,$)=>{let W=e.columns[$]?.name??"",rn=e.foreignKeys.find(eo=>eo.from.length===1&&eo.
 from[0]===W);return rn&&Te(rn.table,`${rn.to[0]??"rowid"} = ${ze(O[T]?.cells[$]??null)}`)},selected:h,open:(T,$)=>{let W=O[T]?.cells[$];!(!b||e.columns[$]?.generated||
-W instanceof Uint8Array&&W.length>vc)&&O[T]&&f({row:T,column:$,text:ye(Qr(e,O[T],$))})},clear:(T,$)=>b&&O[T]&&Gr(e,O[T],$,null)},Ue=T=>{let $=u&&O[u.row];$&&T!==
-null&&Gr(e,$,u.column,_c(e,u.column,T,$.cells[u.column]??null)),f(null),v.current?.element.focus()},se=O[g],Me=a+O.length-1;return r("div",{class:"table",children:[
-r(Sc,{table:e,filter:t,onInserted:y}),r("form",{class:"where",onSubmit:T=>{T.preventDefault(),location.hash=Te(e.name,new FormData(T.currentTarget).get("filter"))},
+W instanceof Uint8Array&&W.length>_c)&&O[T]&&f({row:T,column:$,text:ye(Qr(e,O[T],$))})},clear:(T,$)=>b&&O[T]&&Gr(e,O[T],$,null)},Ue=T=>{let $=u&&O[u.row];$&&T!==
+null&&Gr(e,$,u.column,yc(e,u.column,T,$.cells[u.column]??null)),f(null),v.current?.element.focus()},se=O[g],Me=a+O.length-1;return r("div",{class:"table",children:[
+r(xc,{table:e,filter:t,onInserted:y}),r("form",{class:"where",onSubmit:T=>{T.preventDefault(),location.hash=Te(e.name,new FormData(T.currentTarget).get("filter"))},
 children:[r("code",{children:"WHERE"}),r("input",{class:"mono",name:"filter","data-search":!0,defaultValue:t,placeholder:`${e.columns[1]?.name??e.columns[0]?.name}\
  = \u2026`,"aria-label":"Filter",autocomplete:"off",spellcheck:!1})]}),c&&!D.value&&r("p",{class:"error",role:"alert",children:c}),n&&O.length===0&&!c?r("p",{class:"\
 result-body empty",children:t?"No matching rows.":"No rows yet."}):n?r(An,{source:n,rows:O.length,version:ke.value,options:B,grid:T=>v.current=T}):r("p",{class:"\
-result-body empty soft delayed",children:c?"":"Loading\u2026"}),u&&v.current&&r(yc,{grid:v.current,editing:u,onDone:Ue}),r("div",{class:"foot",children:[r("span",
+result-body empty soft delayed",children:c?"":"Loading\u2026"}),u&&v.current&&r(wc,{grid:v.current,editing:u,onDone:Ue}),r("div",{class:"foot",children:[r("span",
 {role:"status",children:O.length>0&&`${C(a)}\u2013${C(Me)}${typeof ee=="number"?` of ${C(ee)}`:""}${E.length?`, sorted by ${E.join(", ")} descending`:""}`}),r("\
 span",{class:"grow"}),b&&se&&r("button",{onClick:()=>fi(e,se),children:[Rt(e,se)?.isDeleted?"Keep":"Delete"," row"," ",se.key.map(ye).join(", ").slice(0,40)]}),
 r("button",{disabled:!n?.hasNewer,onClick:()=>R("newer"),children:"\u2039 Newer"}),r("button",{disabled:!n?.hasOlder,onClick:()=>R("older"),children:"Older \u203A"})]}),
-r(wc,{table:e,onSaved:y})]})}var xc="200ms";async function kc({tables:e}){for(let t of e){if(H.value?.tables!==e||document.hidden||D.value)return;t.type==="table"&&(xe.value={...xe.value,[t.
-name]:await $t(t,"",xc)})}}function Tc({table:e}){let t=xe.value[e.name];if(t===void 0)return null;if(t!==null)return r("span",{children:C(t)});let n=async()=>{
-xe.value={...xe.value,[e.name]:await $t(e)}};return r("button",{class:"count","aria-label":`Count the rows of ${e.name}`,onClick:n,children:"?"})}function Cc({tables:e,
+r(Sc,{table:e,onSaved:y})]})}var kc="200ms";async function Tc({tables:e}){for(let t of e){if(H.value?.tables!==e||document.hidden||D.value)return;t.type==="table"&&(xe.value={...xe.value,[t.
+name]:await $t(t,"",kc)})}}function Cc({table:e}){let t=xe.value[e.name];if(t===void 0)return null;if(t!==null)return r("span",{children:C(t)});let n=async()=>{
+xe.value={...xe.value,[e.name]:await $t(e)}};return r("button",{class:"count","aria-label":`Count the rows of ${e.name}`,onClick:n,children:"?"})}function Ec({tables:e,
 selected:t}){let[n,o]=_(""),i=e.filter(c=>c.name.toLowerCase().includes(n.toLowerCase())),s=new Set([...ke.value.values()].map(c=>c.table.name)),a=c=>r("li",{children:[
-r("a",{href:Te(c.name),"aria-current":c===t?"true":void 0,class:s.has(c.name)?"edited":"",title:c.name,children:c.name}),r(Tc,{table:c})]}),l=i.filter(c=>c.type===
+r("a",{href:Te(c.name),"aria-current":c===t?"true":void 0,class:s.has(c.name)?"edited":"",title:c.name,children:c.name}),r(Cc,{table:c})]}),l=i.filter(c=>c.type===
 "view");return r("nav",{class:"list","aria-label":"Tables",children:[r("input",{type:"search","data-search":!0,placeholder:"Find a table","aria-label":"Find a t\
 able",value:n,onInput:c=>o(c.currentTarget.value),onKeyDown:c=>{c.key==="Enter"&&i[0]&&(location.hash=Te(i[0].name))}}),r("ul",{children:i.filter(c=>c.type!=="v\
-iew").map(a)}),l.length>0&&r("h2",{children:"Views"}),r("ul",{children:l.map(a)})]})}function Ec({table:e,filter:t}){let[n,o]=_(zn.has(t));if(n)return r(xi,{table:e,
+iew").map(a)}),l.length>0&&r("h2",{children:"Views"}),r("ul",{children:l.map(a)})]})}function $c({table:e,filter:t}){let[n,o]=_(zn.has(t));if(n)return r(xi,{table:e,
 filter:t});let i=()=>location.replace(Te(e.name));return r("div",{class:"table",children:r($e,{label:"Run the filter from this link?",onClose:i,children:[r("h2",
 {children:"Run the filter from this link?"}),r("p",{children:r("code",{children:["WHERE ",t]})}),r("form",{children:[r("button",{type:"button",class:"plain",onClick:i,
-autofocus:!0,children:"Cancel"}),r("button",{type:"button",class:"main",onClick:()=>{zn.add(t),o(!0)},children:"Run filter"})]})]})})}var $c=`CREATE TABLE pet (\
+autofocus:!0,children:"Cancel"}),r("button",{type:"button",class:"main",onClick:()=>{zn.add(t),o(!0)},children:"Run filter"})]})]})})}var Rc=`CREATE TABLE pet (\
 
   id INTEGER PRIMARY KEY,
   name TEXT NOT NULL,
   weight REAL
-);`;function ki({rest:e}){M(()=>{ae().then(()=>H.value&&kc(H.value))},[]);let[t="",n=""]=e,o=H.value;if(!o)return r("section",{class:"page empty soft delayed",children:D.
+);`;function ki({rest:e}){M(()=>{ae().then(()=>H.value&&Tc(H.value))},[]);let[t="",n=""]=e,o=H.value;if(!o)return r("section",{class:"page empty soft delayed",children:D.
 value?"":Rn.value||"Loading\u2026"});if(o.tables.length===0)return r("section",{class:"page empty",children:["No tables yet."," ",k("execute")&&r("button",{class:"\
-link",onClick:()=>Tt($c),children:"Create one"})]});let i=o.tables.find(s=>s.name===t)??(t?void 0:o.tables[0]);return r("section",{class:"page data",children:[r(
-Cc,{tables:o.tables,selected:i}),i?r(Ec,{table:i,filter:n},`${i.name}/${n}`):r("p",{class:"empty",children:["Table ",t," does not exist."]}),i&&r(_i,{table:i},i.
-name)]})}var Yr="theme",Rc="(prefers-color-scheme: dark)",Ti=()=>matchMedia(Rc).matches?"dark":"light";function Pc(){document.documentElement.dataset.theme=localStorage.
-getItem(Yr)??Ti()}function Qn(){let e=document.documentElement.dataset.theme==="dark"?"light":"dark";e===Ti()?localStorage.removeItem(Yr):localStorage.setItem(Yr,e),Pc()}var ue=S(""),Pt=(e,t)=>({name:e,kind:"page",keys:`G ${t}`,go:()=>location.hash=e.toLowerCase()});function Lc(){let e=H.value?.tables??[],t=U.value.filter(n=>n.id!==
+link",onClick:()=>Tt(Rc),children:"Create one"})]});let i=o.tables.find(s=>s.name===t)??(t?void 0:o.tables[0]);return r("section",{class:"page data",children:[r(
+Ec,{tables:o.tables,selected:i}),i?r($c,{table:i,filter:n},`${i.name}/${n}`):r("p",{class:"empty",children:["Table ",t," does not exist."]}),i&&r(_i,{table:i},i.
+name)]})}var Yr="theme",Pc="(prefers-color-scheme: dark)",Ti=()=>matchMedia(Pc).matches?"dark":"light";function Lc(){document.documentElement.dataset.theme=localStorage.
+getItem(Yr)??Ti()}function Qn(){let e=document.documentElement.dataset.theme==="dark"?"light":"dark";e===Ti()?localStorage.removeItem(Yr):localStorage.setItem(Yr,e),Lc()}var ue=S(""),Pt=(e,t)=>({name:e,kind:"page",keys:`G ${t}`,go:()=>location.hash=e.toLowerCase()});function Nc(){let e=H.value?.tables??[],t=U.value.filter(n=>n.id!==
 L.value&&n.api_addr);return[Pt("Cluster","C"),Pt("Query","Q"),Pt("Data","D"),Pt("Statements","S"),Pt("Events","E"),Pt("Backup","B"),...e.map(({name:n,type:o})=>({
 name:n,kind:o,go:()=>location.hash=`data/${encodeURIComponent(n)}`})),...t.map(n=>({name:n.id,kind:"node",go:()=>location.assign(Se(n))})),...k("snapshot")?[{name:"\
 Check consistency\u2026",kind:"action",go:Hn},{name:"Compact log\u2026",kind:"action",go:Fn}]:[],{name:"Toggle theme",kind:"action",go:Qn},{name:"Keyboard short\
-cuts",kind:"action",keys:"?",go:()=>ue.value="shortcuts"}]}function Ci(){return ue.value==="palette"?r(Nc,{}):null}function Nc(){let[e,t]=_(""),[n,o]=_(0),i=Lc().
+cuts",kind:"action",keys:"?",go:()=>ue.value="shortcuts"}]}function Ci(){return ue.value==="palette"?r(Mc,{}):null}function Mc(){let[e,t]=_(""),[n,o]=_(0),i=Nc().
 filter(({name:l})=>l.toLowerCase().includes(e.toLowerCase())).slice(0,9),s=l=>{ue.value="",l?.go()},a=l=>{let c={ArrowDown:1,ArrowUp:-1}[l.key];c&&(l.preventDefault(),
 o((n+c+i.length)%Math.max(1,i.length))),l.key==="Enter"&&(l.preventDefault(),s(i[n]))};return r($e,{label:"Go to",class:"finder",onClose:()=>ue.value="",children:[
 r("input",{class:"find-field",placeholder:"Search pages, tables, nodes and actions","aria-label":"Go to",role:"combobox","aria-expanded":"true","aria-controls":"\
 found","aria-activedescendant":i[n]?`found-${n}`:void 0,autofocus:!0,value:e,onInput:l=>{t(l.currentTarget.value),o(0)},onKeyDown:a}),r("ul",{class:"found",id:"\
 found",role:"listbox","aria-label":"Matches",children:i.map((l,c)=>r("li",{id:`found-${c}`,role:"option","aria-selected":c===n,onClick:()=>s(l),children:[l.name,
-r("span",{children:l.kind}),l.keys&&r("kbd",{children:l.keys})]}))})]})}var Mc=[["G then C, Q, D, S, E, B","Cluster, Query, Data, Statements, Events, Backup"],[
+r("span",{children:l.kind}),l.keys&&r("kbd",{children:l.keys})]}))})]})}var Ac=[["G then C, Q, D, S, E, B","Cluster, Query, Data, Statements, Events, Backup"],[
 "Ctrl K","go to a page, table, node or action"],["/","focus the search or filter field"],["Ctrl \u21B5","run the statement, or save edits"],["Ctrl \u21E7 \u21B5",
 "run all statements"],["\u2191 in an empty editor","recall previous queries"],["arrows, Home, End","move in a table"],["\u21B5","edit a cell, or show its full v\
 alue"],["Del","set a cell to NULL"],["Ctrl C","copy a cell"],["Esc","close a dialog, or leave the table"]];function Ei(){return ue.value!=="shortcuts"?null:r($e,
 {label:"Keyboard shortcuts",onClose:()=>ue.value="",children:[r("h2",{children:"Keyboard shortcuts"}),r("p",{class:"soft",children:"Ctrl is \u2318 on a Mac."}),
-r("dl",{class:"keys",children:Mc.map(([e,t])=>r("div",{children:[r("dt",{children:r("kbd",{children:e})}),r("dd",{children:t})]}))}),r("form",{onSubmit:e=>{e.preventDefault(),
-ue.value=""},children:r("button",{class:"plain",autofocus:!0,children:"Close"})})]})}var Ac={c:"cluster",q:"query",d:"data",s:"statements",e:"events",b:"backup"},Dc=e=>{let t=e.composedPath()[0];return t instanceof HTMLElement&&(t.matches("input\
+r("dl",{class:"keys",children:Ac.map(([e,t])=>r("div",{children:[r("dt",{children:r("kbd",{children:e})}),r("dd",{children:t})]}))}),r("form",{onSubmit:e=>{e.preventDefault(),
+ue.value=""},children:r("button",{class:"plain",autofocus:!0,children:"Close"})})]})}var Dc={c:"cluster",q:"query",d:"data",s:"statements",e:"events",b:"backup"},Oc=e=>{let t=e.composedPath()[0];return t instanceof HTMLElement&&(t.matches("input\
 , textarea, select")||t.isContentEditable)};function $i(){let e="";addEventListener("keydown",t=>{if((t.ctrlKey||t.metaKey)&&t.key.toLowerCase()==="k"){t.preventDefault(),
-ue.value=ue.value==="palette"?"":"palette";return}if(Dc(t)||t.ctrlKey||t.metaKey||t.altKey||document.querySelector("dialog[open]"))return;let n=Ac[t.key];if(e===
+ue.value=ue.value==="palette"?"":"palette";return}if(Oc(t)||t.ctrlKey||t.metaKey||t.altKey||document.querySelector("dialog[open]"))return;let n=Dc[t.key];if(e===
 "g"&&n)location.hash=n;else if(t.key==="?")ue.value="shortcuts";else if(t.key==="/"){let o=document.querySelector("main [data-search]");o&&t.preventDefault(),o?.
 focus()}e=t.key})}var Xr={cluster:Zs,query:Os,data:ki,statements:Is,events:Qo,backup:di},Ri=S(location.hash.slice(1));addEventListener("hashchange",()=>Ri.value=location.hash.slice(
-1));function Oc(){let[e="",...t]=Ri.value.split("/"),n=Ee.value&&k("query")?"data":"cluster";return{name:e in Xr?e:n,rest:t.map(decodeURIComponent)}}function qc(){
+1));function qc(){let[e="",...t]=Ri.value.split("/"),n=Ee.value&&k("query")?"data":"cluster";return{name:e in Xr?e:n,rest:t.map(decodeURIComponent)}}function Ic(){
 let e=D.value?"unreachable":A.value&&!Y.value?"no leader":"",t=e||(Ke.value?"leader":je.value?"read replica":"follower"),n=()=>[...U.value.filter(o=>o.id!==L.value&&
 o.api_addr).map(o=>({name:`Open ${o.id}'s console`,href:Se(o,location.hash)})),{name:`Version ${A.value?.build.version.replace(/^v/,"")}`,href:pe("/licenses")}];
 return L.value?r(Ie,{label:`This console is served by ${L.value}, ${t}. Open another node's console`,class:`here ${e?"bad":Ke.value?"is-leader":""}`,actions:n,children:[
-r("b",{children:L.value})," ",r("i",{children:t})]}):null}function Ic(){let{user:e}=Fe.value;return e?r("span",{class:"user",title:`Signed in as ${e}`,children:[
+r("b",{children:L.value})," ",r("i",{children:t})]}):null}function Uc(){let{user:e}=Fe.value;return e?r("span",{class:"user",title:`Signed in as ${e}`,children:[
 r("svg",{viewBox:"0 0 16 16",role:"img","aria-label":"Signed in as",children:[r("circle",{cx:"8",cy:"5",r:"2.8"}),r("path",{d:"M2.5 14.5a5.5 4.5 0 0 1 11 0"})]}),
-r("span",{children:e})]}):null}function Uc({name:e}){return r("header",{class:"top",children:[r("a",{class:"brand",href:"#cluster",children:[r("svg",{viewBox:"0\
+r("span",{children:e})]}):null}function Bc({name:e}){return r("header",{class:"top",children:[r("a",{class:"brand",href:"#cluster",children:[r("svg",{viewBox:"0\
  0 18 18","aria-hidden":"true",children:[r("path",{class:"lead",d:"M3 4.5h11"}),r("path",{d:"M6 9h8M1 13.5h13"}),r("path",{d:"M15.5 1v16"})]}),r(Bs,{})]}),r("na\
 v",{class:"pages","aria-label":"Pages",children:Object.keys(Xr).map(t=>r("a",{href:`#${t}`,"aria-current":t===e?"page":void 0,children:t.replace(/^./,n=>n.toUpperCase())}))}),
-r(qc,{}),r(Ic,{}),r("button",{class:"find",onClick:()=>ue.value="palette",children:["Go to\u2026 ",r("kbd",{children:"Ctrl K"})]}),r("button",{class:"icon","ari\
+r(Ic,{}),r(Uc,{}),r("button",{class:"find",onClick:()=>ue.value="palette",children:["Go to\u2026 ",r("kbd",{children:"Ctrl K"})]}),r("button",{class:"icon","ari\
 a-label":"Toggle theme",onClick:Qn,children:r("svg",{viewBox:"0 0 16 16","aria-hidden":"true",children:[r("circle",{cx:"8",cy:"8",r:"6.2"}),r("path",{class:"fil\
-l",d:"M8 1.8a6.2 6.2 0 0 1 0 12.4z"})]})})]})}function Bc({name:e}){let t=Wn(We.value.filter(n=>e!=="backup"||!jr(n)));return e==="cluster"||t.level!=="critical"?
-null:r("p",{class:"banner",role:"status",children:[r("b",{children:t.title})," ",t.text,t.showOtherConsoles&&r(Fr,{})]})}function Hc(){let{name:e,rest:t}=Oc(),n=Xr[e];
-return r(x,{children:[r("a",{class:"skip",href:"#main",onClick:o=>{o.preventDefault(),document.querySelector("main")?.focus()},children:"Skip to content"}),r(Uc,
-{name:e}),r(Bc,{name:e}),r("main",{id:"main",tabIndex:-1,children:r(n,{rest:t})}),r("p",{class:"toast",role:wt.value?.role??"status",hidden:!wt.value,children:wt.
+l",d:"M8 1.8a6.2 6.2 0 0 1 0 12.4z"})]})})]})}function Hc({name:e}){let t=Wn(We.value.filter(n=>e!=="backup"||!jr(n)));return e==="cluster"||t.level!=="critical"?
+null:r("p",{class:"banner",role:"status",children:[r("b",{children:t.title})," ",t.text,t.showOtherConsoles&&r(Fr,{})]})}function Fc(){let{name:e,rest:t}=qc(),n=Xr[e];
+return r(x,{children:[r("a",{class:"skip",href:"#main",onClick:o=>{o.preventDefault(),document.querySelector("main")?.focus()},children:"Skip to content"}),r(Bc,
+{name:e}),r(Hc,{name:e}),r("main",{id:"main",tabIndex:-1,children:r(n,{rest:t})}),r("p",{class:"toast",role:wt.value?.role??"status",hidden:!wt.value,children:wt.
 value?.text}),r(os,{}),r(Ci,{}),r(Ei,{}),r(ls,{})]})}De(()=>{let e=Wn(),t=e.level?e.title.replace(/\.$/,""):Y.value?`${Y.value} is the leader`:"";document.title=
-t?`${t} \xB7 Quorlite`:"Quorlite"});$i();Or();jo();var Zr=document.createElement("div");Zr.id="app";document.body.append(Zr);fo(r(Hc,{}),Zr);
+t?`${t} \xB7 Quorlite`:"Quorlite"});$i();Or();jo();var Zr=document.createElement("div");Zr.id="app";document.body.append(Zr);fo(r(Fc,{}),Zr);
