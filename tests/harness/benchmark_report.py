@@ -338,7 +338,8 @@ def format_rate_and_tail(runs, name):
 
 def format_pgbench(results):
     caption = (
-        "The next table shows pgbench's transaction, which inserts one row with raw SQL. Its original table has no key. "
+        "The next table shows pgbench's TPC-B transaction, sent as raw SQL. One of its statements inserts a row into the "
+        "history table, which has no key in pgbench. "
         "PostgreSQL's default isolation level is `READ COMMITTED`, and Quorlite is always serializable."
     )
     table = format_by_system(select_page_cases(results, PGBENCH_WORKLOADS), format_plain_rate, "Round trip")
