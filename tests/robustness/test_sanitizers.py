@@ -82,7 +82,7 @@ SANITIZERS = {
         # because the debug code has its own data races, e.g. on sqlite3CoverageCounter in every statement.
         c_flags=("-DSQLITE_DEBUG",),
         # These tests fill most of a stack, and AddressSanitizer enlarges every stack frame.
-        skipped_tests=("complexity::tests::substitution::",),
+        skipped_tests=("limits::complexity::tests::substitution::",),
     ),
     # Most tests of `store` end without shutting down their nodes, so the nodes' finished threads are never joined.
     "thread": Sanitizer(
@@ -93,13 +93,13 @@ SANITIZERS = {
         rebuilds_std=True,
         skipped_tests=(
             # These tests fail each allocation in turn on a single thread, and would take ten minutes.
-            "accounting::tests::",
+            "limits::accounting::tests::",
             # These tests look for memory errors in SQL functions and vector searches, on a single thread.
-            "extensions::tests::arguments::",
-            "extensions::tests::vector_",
+            "connection::extensions::tests::arguments::",
+            "connection::extensions::tests::vector_",
             # The runtime of ThreadSanitizer crashes on the thousands of nested calls in these tests.
-            "complexity::tests::substitution::",
-            "complexity::tests::deepest_statements_fit_in_half_the_stack",
+            "limits::complexity::tests::substitution::",
+            "limits::complexity::tests::deepest_statements_fit_in_half_the_stack",
         ),
     ),
 }
@@ -187,6 +187,14 @@ def check_planted_bug(sanitizer, programs):
     report = re.search(sanitizer.planted_report, done.stderr)
     assert report and done.returncode == REPORT_EXIT_CODE, f"the planted bug in {test} was not detected:\n{done.stderr}"
     print(f"detected the planted bug: {report[0]}")
+
+
+def test_skipped_tests_exist(name):
+    """A prefix that a renaming has left behind would no longer skip its tests."""
+    tests = [test for programs in build_tests(name).values() for program in programs for test in list_tests(program)]
+    prefixes = SKIPPED_TESTS + SANITIZERS[name].skipped_tests
+    unmatched = [prefix for prefix in prefixes if not any(test.startswith(prefix) for test in tests)]
+    assert not unmatched, "no test starts with these prefixes; correct or remove them"
 
 
 @pytest.mark.parametrize("package", PACKAGES)
