@@ -17,9 +17,9 @@ use crate::names::{Backup, BackupKind};
 use crate::scheduler::session::{Notice, Session};
 use crate::timestamp::to_system_time;
 
-// Only debug builds can inject a different result.
+// Only debug builds with this feature can inject a different result. The `slow` stage of `.ci/run` runs these tests.
 #[cfg(test)]
-#[cfg(debug_assertions)]
+#[cfg(all(debug_assertions, feature = "mutations"))]
 mod tests;
 
 /// The extra backups for unreproduced entries during one term.
