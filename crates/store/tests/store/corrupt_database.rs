@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use protocol::request::ReadLevel;
 use store::config::Config;
+use store::environment::Runner;
 use store::error::DataDirError;
 use store::{Error, Node};
 
 use crate::load::boot_from_file;
-use crate::support::{Cluster, TIMEOUT, config, execute_ok, open, query, reopen, wait_for};
+use crate::support::{Cluster, TIMEOUT, config, execute_ok, open, query, reopen, reopen_with_runner, wait_for};
 
 /// Returns the path of the database file in a data directory.
 fn database_path(dir: &Path) -> PathBuf {
@@ -215,10 +216,11 @@ async fn single_node_starts_after_another_program_opened_its_database() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn external_write_is_detected_and_node_resyncs() {
     for (sql, resyncs) in [("", 0), ("INSERT INTO t VALUES('elsewhere')", 1)] {
-        let mut cluster = Cluster::form_with(&["a", "b", "c"], configure_frequent_checkpoints).await;
+        let names = ["a", "b", "c"];
+        let mut cluster = Cluster::form_with_runner(Runner::Inline, &names, configure_frequent_checkpoints).await;
         let leader = cluster.leader().await;
         execute_ok(&leader, &["CREATE TABLE t(id)"]).await;
         let position = cluster
@@ -226,19 +228,17 @@ async fn external_write_is_detected_and_node_resyncs() {
             .iter()
             .position(|node| node.peer() != leader.peer())
             .unwrap();
-        let (last, _) = insert_until_checkpoint(&leader, cluster.dirs[position].path()).await;
-        cluster.assert_converged(last).await;
+        insert_until_checkpoint(&leader, cluster.dirs[position].path()).await;
+        // Without a row in the WAL, the other program's checkpoint changes no page, and nothing has to be verified.
+        let last = execute_ok(&leader, &["INSERT INTO t VALUES('only in the WAL')"]).await;
+        cluster.assert_converged(last.index).await;
         let mut stopped = cluster.stop_a_follower(&leader).await;
         configure_frequent_checkpoints(&mut stopped);
         run_sql_outside_node(&stopped.dir, sql);
-        let node = reopen(stopped, &cluster.network).await;
-        wait_for("a verification", || {
-            let health = node.status().health;
-            let is_done = match resyncs {
-                0 => health.content.is_some(),
-                _ => health.resyncs == resyncs,
-            };
-            is_done.then_some(())
+        let node = reopen_with_runner(Runner::Inline, stopped, &cluster.network).await;
+        assert!(node.status().health.checksums.is_unconfirmed, "{sql}");
+        wait_for("a confirmation or a resync", || {
+            (!node.status().health.checksums.is_unconfirmed).then_some(())
         })
         .await;
         cluster.nodes.push(node.clone());
@@ -302,12 +302,7 @@ async fn database_without_its_wal_can_be_booted_on_a_new_node() {
 #[tokio::test(flavor = "multi_thread")]
 async fn node_resyncs_if_log_cannot_rebuild_the_database() {
     // The test stops the leader, so it needs the default election timeout.
-    let mut cluster = Cluster::form_with_runner(
-        store::environment::Runner::Threads,
-        &["a"],
-        configure_frequent_consistency_checks,
-    )
-    .await;
+    let mut cluster = Cluster::form_with_runner(Runner::Threads, &["a"], configure_frequent_consistency_checks).await;
     let node = cluster.leader().await;
     execute_ok(&node, &["CREATE TABLE before(id)"]).await;
     let other = tempfile::tempdir().unwrap();
