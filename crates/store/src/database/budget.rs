@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use apply::checkpoint::WalBudget;
@@ -55,6 +56,15 @@ pub(crate) struct DiskBudget {
     /// The operator's limit, or 0 for none.
     bytes_max: u64,
     state: Mutex<BudgetState>,
+    /// How often a large query has released disk space. Incremented only while `state` is locked. Every batch reads it
+    /// without that lock, which is held during accesses to the file system.
+    query_release_count: AtomicU64,
+}
+
+/// A point in time for [`DiskBudget::had_large_queries_since`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct QueryMark {
+    release_count: u64,
 }
 
 #[derive(Debug, Default)]
@@ -119,6 +129,7 @@ impl DiskBudget {
             watermark: config.disk_watermark,
             bytes_max: config.disk_budget,
             state: Mutex::default(),
+            query_release_count: AtomicU64::new(0),
         }
     }
 
@@ -246,6 +257,28 @@ impl DiskBudget {
         self.state.lock().large_queries().next().is_some()
     }
 
+    /// Marks the present, before a write that may run out of disk space.
+    pub(crate) fn mark_queries(&self) -> QueryMark {
+        QueryMark {
+            release_count: self.query_release_count.load(Ordering::Relaxed),
+        }
+    }
+
+    /// Returns whether a query has had large temporary files at any time since `mark`.
+    ///
+    /// A write that has run out of disk space cannot rely on [`Self::has_large_queries`]. Its growing WAL shrinks the
+    /// budget, so [`Self::enforce`] may have canceled the query while the write was failing.
+    pub(crate) fn had_large_queries_since(&self, mark: QueryMark) -> bool {
+        self.has_large_queries() || self.query_release_count.load(Ordering::Relaxed) != mark.release_count
+    }
+
+    /// Records that the claim whose previous usage was `usage` releases temporary files.
+    fn record_release(&self, usage: &Usage) {
+        if usage.is_large_query() {
+            self.query_release_count.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
     /// Cancels the queries with large temporary files, because a write needs the space.
     pub(crate) fn cancel_large_queries(&self) {
         self.state.lock().large_queries().for_each(QueryCancelToken::cancel);
@@ -286,10 +319,9 @@ impl BudgetState {
 
     /// Returns the tokens of the queries whose temporary files are worth releasing for a write.
     fn large_queries(&self) -> impl Iterator<Item = &QueryCancelToken> {
-        let is_large_query = |usage: &&Usage| usage.kind == ClaimKind::Query && usage.spill_bytes > BUDGET_BYTES_MIN;
         self.claims
             .values()
-            .filter(is_large_query)
+            .filter(|usage| usage.is_large_query())
             .filter_map(|usage| usage.cancel.as_ref())
     }
 
@@ -304,6 +336,10 @@ impl BudgetState {
 }
 
 impl Usage {
+    fn is_large_query(&self) -> bool {
+        self.kind == ClaimKind::Query && self.spill_bytes > BUDGET_BYTES_MIN
+    }
+
     /// Returns whether this is a canceled query, which is about to delete its temporary files.
     fn is_releasing(&self) -> bool {
         self.kind == ClaimKind::Query && self.cancel.as_ref().is_some_and(QueryCancelToken::is_cancelled)
@@ -408,7 +444,10 @@ impl DiskClaim {
     }
 
     pub(super) fn remove_spill(&self, bytes: u64) {
-        self.update(|usage| usage.spill_bytes -= bytes);
+        self.update(|usage| {
+            self.0.budget.record_release(usage);
+            usage.spill_bytes -= bytes;
+        });
     }
 
     /// Replaces the `error` of work that was canceled because this claim was revoked.
@@ -428,7 +467,10 @@ impl DiskClaim {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        self.budget.state.lock().claims.remove(&self.id);
+        let mut state = self.budget.state.lock();
+        if let Some(usage) = state.claims.remove(&self.id) {
+            self.budget.record_release(&usage);
+        }
     }
 }
 

@@ -110,3 +110,27 @@ fn query_is_revoked_first_and_causes_no_problem() {
     assert_eq!(budget.status().used_bytes, 1100, "the files still exist");
     assert!(!budget.was_exceeded_recently());
 }
+
+#[test]
+fn large_query_that_ends_during_a_write_still_justifies_a_retry() {
+    let dir = tempfile::tempdir().unwrap();
+    let budget = make_budget(dir.path(), 0, 4 * BUDGET_BYTES_MIN);
+    let start_query = |bytes| {
+        let query = budget.clone().claim_for_read();
+        assert!(query.try_grow(bytes));
+        query
+    };
+
+    let query = start_query(2 * BUDGET_BYTES_MIN);
+    let mark = budget.mark_queries();
+    assert!(budget.had_large_queries_since(mark));
+    query.shrink(2 * BUDGET_BYTES_MIN);
+    assert!(!budget.has_large_queries());
+    assert!(budget.had_large_queries_since(mark), "the query has closed its files");
+
+    let mark = budget.mark_queries();
+    drop(start_query(BUDGET_BYTES_MIN));
+    assert!(!budget.had_large_queries_since(mark), "a small query does not count");
+    drop(start_query(2 * BUDGET_BYTES_MIN));
+    assert!(budget.had_large_queries_since(mark), "the query has begun and ended");
+}

@@ -192,6 +192,7 @@ impl BatchBuilder {
     fn fill_with_retries(&self, applier: &mut Applier, batch: &mut Batch) -> Result<(), sqlite::Error> {
         let mut count_max = BATCH_ENTRIES_MAX;
         loop {
+            let query_mark = self.disk_budget.mark_queries();
             let filled = self.fill(applier, batch, count_max);
             self.environment.crash_guard.clear();
             applier.publish_corruption_flag();
@@ -203,7 +204,7 @@ impl BatchBuilder {
                 && !aborted.last().is_some_and(is_oversized_vacuum);
             let can_cancel_queries = matches!(&abort, BatchAbort::Failed(error) if error.is_disk_full())
                 && !can_get_space
-                && (self.disk_budget.has_large_queries() || applier.reclaim_wal());
+                && (self.disk_budget.had_large_queries_since(query_mark) || applier.reclaim_wal());
             let mut state = self.queue.state.lock();
             state.requeue(aborted.iter().map(|item| item.ticket));
             // Fail a request only if it was alone in its batch. Otherwise the earlier requests may have used up the
