@@ -178,6 +178,16 @@ def test_guide_values(tmp_path):
     render("--values", tmp_path / "values.yaml")
 
 
+@pytest.mark.quick
+@pytest.mark.parametrize("directory", ["deploy/image", "crates/patched-sqlite/patches"])
+def test_checkout_on_windows(directory, tmp_path):
+    """The Docker build needs these files unchanged, but Git for Windows converts line endings by default."""
+    names = output("git", "ls-files", directory).splitlines()
+    assert names
+    output("git", "-c", "core.autocrlf=true", "checkout-index", f"--prefix={tmp_path}/", *names)
+    assert [name for name in names if b"\r\n" in (tmp_path / name).read_bytes()] == []
+
+
 def read_version():
     return re.search(r'^version = "(.*)"', (ROOT / "Cargo.toml").read_text(), re.MULTILINE).group(1)
 
