@@ -101,8 +101,8 @@ RQLITE_RATIOS = {
     "Linearizable reads": {1: 1.4, 64: 2.4},
 }
 RQLITE_RATIOS_NOTE = (
-    f"rqlite ran with `{RQLITE_READERS_FLAG}`. With its default, it keeps only two idle read connections and parses "
-    "the schema again for every other connection, which makes concurrent reads of this schema far slower."
+    f"rqlite ran with `{RQLITE_READERS_FLAG}`, so that it reuses its read connections. Without that flag, it parses "
+    "the schema again for most concurrent reads, which makes them far slower."
 )
 
 
