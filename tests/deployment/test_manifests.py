@@ -161,7 +161,7 @@ def test_platform_values(all_features):
             assert f'{{job="{job}"}}' in alert["expr"], f"{alert['alert']} does not select the job {job}"
 
 
-@pytest.mark.parametrize(("secret", "scheme"), [("", "http"), ("web", "https")])
+@pytest.mark.parametrize(("secret", "scheme"), [("", "http"), ("null", "http"), ("web", "https")])
 def test_application_protocols(secret, scheme):
     """A service mesh would otherwise infer plain HTTP from the name of the port."""
     found = render(f"--set=tls.http.secretName={secret},service.type=LoadBalancer,existingUsersSecret=users")
@@ -281,3 +281,4 @@ def test_single_node_values():
 
 def test_null_values():
     render("--set=affinity=null,commonLabels=null,podLabels=null,podMonitor.enabled=true,podMonitor.labels=null")
+    render("--set=service.type=null")

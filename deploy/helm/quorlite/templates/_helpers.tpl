@@ -40,7 +40,7 @@ replica: {name: "{{ include "quorlite.name" . }}-replica", count: {{ .Values.rea
 {{- end -}}
 
 {{- define "quorlite.scheme" -}}
-{{ ternary "https" "http" (ne .Values.tls.http.secretName "") }}
+{{ ternary "http" "https" (empty .Values.tls.http.secretName) }}
 {{- end -}}
 
 {{- define "quorlite.serviceAccountName" -}}

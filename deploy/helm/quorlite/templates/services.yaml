@@ -1,4 +1,4 @@
-{{- if and (ne .Values.service.type "ClusterIP") (not (or .Values.users .Values.existingUsersSecret)) }}
+{{- if and (has .Values.service.type (list "NodePort" "LoadBalancer")) (not (or .Values.users .Values.existingUsersSecret)) }}
 {{- fail (printf "service: without authentication, a %s service gives everyone full access; set users or existingUsersSecret" .Values.service.type) }}
 {{- end }}
 {{- range $role, $set := include "quorlite.roles" . | fromYaml }}
