@@ -53,7 +53,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: cargo test --locked
-      - run: cargo test --locked --test conformance
+      - run: cargo test --locked --test store --test conformance
 
   # macOS is a development platform. Everything must link. The tests cover the crates with platform code, replication, the
   # HTTP API and the shell's command line.
