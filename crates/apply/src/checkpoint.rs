@@ -226,7 +226,6 @@ impl Checkpoints {
             self.cycle.is_urgent = true;
         }
         let advanced = match self.prepare_copy(writer.wal().position()) {
-            Ok(true) if writer.wal().has_replaced_corrupt_frame() && self.has_readers(writer) => Ok(()),
             Ok(true) => self.copy_frames(writer, changes),
             other => other.map(drop),
         };
@@ -244,20 +243,13 @@ impl Checkpoints {
         self.close()?;
         self.observe_wal(writer.wal().position());
         self.options.close_idle_snapshots();
-        if self.has_readers(writer) && writer.wal().detect_corruption() {
-            return Ok(false);
-        }
+        // The checkpoint would fail if it were the first to find a replaced corrupt frame, and a stopping node cannot retry.
+        writer.wal().detect_corruption();
         let was_urgent = mem::replace(&mut self.cycle.is_urgent, true);
         let finished = self.finish_checkpoint(writer, changes);
         self.cycle.is_urgent = was_urgent;
         self.back_off_if_recoverable(finished)?;
         Ok(self.cycle.backfilled >= self.cycle.frames)
-    }
-
-    /// Returns whether a query, a transaction or another program may keep the WAL from restarting. A corrupt WAL must
-    /// then not be checkpointed: a startup can drop a corrupt frame only if no checkpoint has passed that frame.
-    fn has_readers(&self, writer: &DatabaseWriter) -> bool {
-        self.options.has_open_reads() || writer.wal().find_outside_reader().is_some()
     }
 
     /// Postpones the checkpoint if its `result` is an error that a later attempt may not have. Returns any other error.
@@ -412,7 +404,7 @@ impl Checkpoints {
         cycle.frames >= threshold.max(cycle.retry_at_frames) || (is_idle && self.is_oversized())
     }
 
-    /// Copies frames to the database file, on this thread if few remain, and otherwise with a backfill.
+    /// Copies frames to the database file, on this thread if few remain or one is corrupt, and otherwise with a backfill.
     fn copy_frames(&mut self, writer: &mut DatabaseWriter, changes: Option<&ChangeLog>) -> Result<(), Error> {
         self.options.close_idle_snapshots();
         let remaining = self.cycle.frames.saturating_sub(self.cycle.backfilled);
@@ -425,7 +417,7 @@ impl Checkpoints {
         } else {
             FINISH_FRAMES_MAX
         };
-        if remaining <= remaining_max || self.needs_backpressure(remaining) {
+        if remaining <= remaining_max || self.needs_backpressure(remaining) || writer.wal().has_corrupt_frame() {
             return self.finish_checkpoint(writer, changes);
         }
         let mut checkpointer = self.take_checkpointer(writer, changes)?;
@@ -526,6 +518,14 @@ impl Checkpoints {
             self.cycle.needs_empty_pipeline = true;
             return Ok(());
         }
+        // A startup can drop a corrupt frame only if no checkpoint has passed it. The WAL must therefore restart right
+        // after such a checkpoint.
+        let has_corrupt_frame = writer.wal().has_corrupt_frame();
+        if has_corrupt_frame && writer.wal().has_readers() {
+            self.options.pause.record_failed_restart();
+            self.back_off();
+            return Ok(());
+        }
         let mut checkpointer = self.take_checkpointer(writer, changes)?;
         let progress = checkpointer.finish(writer.published_index())?;
         self.options.close_idle_snapshots();
@@ -538,8 +538,8 @@ impl Checkpoints {
         // A commit that cannot restart the WAL would append to it. New readers would then need the WAL again, so
         // overlapping readers could keep it oversized forever.
         let is_complete = progress.is_some_and(|progress| !progress.is_blocked_by_reader());
-        let should_shrink = self.cycle.frames > frames_max || self.cycle.is_urgent;
-        if should_shrink && is_complete && !checkpointer.has_wal_readers() {
+        let should_shrink = self.cycle.frames > frames_max || self.cycle.is_urgent || has_corrupt_frame;
+        if should_shrink && is_complete && !writer.wal().has_readers() {
             maintenance::restart_wal(writer)?;
             self.options.pause.end();
         } else {

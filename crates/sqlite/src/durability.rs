@@ -9,6 +9,7 @@ use crate::durability::checkpoint::WalFile;
 use crate::durability::flush_mark::FlushMark;
 use crate::error::Error;
 use crate::ffi::head::{Head, WalGauge, WalPosition};
+use crate::storage::checksums::PageChecksums;
 use crate::storage::wal;
 use crate::storage::wal::{WalFloor, WalFrameReader};
 
@@ -53,6 +54,11 @@ impl Wal {
     /// Returns where the last commit, which may be pending, ends.
     pub fn position(&self) -> WalPosition {
         self.head.position()
+    }
+
+    /// See [`PageChecksums::has_corrupt_frame`].
+    pub fn has_corrupt_frame(&self) -> bool {
+        self.head.checksums().is_some_and(PageChecksums::has_corrupt_frame)
     }
 
     /// Returns whether a frame is corrupt, but later frames have replaced all corrupt pages. The next startup would
@@ -103,6 +109,12 @@ impl Wal {
     /// Returns the number of frames that belong to pending commits, or `None` if no commit is pending.
     pub fn pending_frames(&self) -> Option<u32> {
         self.head.pending_frames()
+    }
+
+    /// Returns whether a query, a transaction, a backup or another program keeps the WAL from restarting. No checkpoint
+    /// may be running.
+    pub fn has_readers(&self) -> bool {
+        self.head.has_readers()
     }
 
     /// If another process has a read transaction open, returns the position up to which the WAL has been checkpointed.

@@ -110,12 +110,6 @@ impl Checkpointer {
             message: rusqlite::ffi::code_to_str(code).to_owned(),
         })
     }
-
-    /// Returns whether a reader would prevent the WAL from restarting. Must be called directly after a [`Self::finish`]
-    /// that copied all frames.
-    pub fn has_wal_readers(&self) -> bool {
-        connection::has_wal_readers(&self.connection)
-    }
 }
 
 /// Number of newly written WAL bytes that triggers asynchronous writeback. Without early writeback, the fsync before a

@@ -74,41 +74,6 @@ pub(crate) fn checkpoint_passive(connection: &Connection) -> Result<Option<Check
     }
 }
 
-/// Returns whether a read transaction uses the WAL, so that SQLite cannot restart it. `connection` must have just run a
-/// checkpoint, and must not be in a transaction.
-///
-/// Like SQLite's `walRestartLog`, this function tries to lock read marks 1 to 4. A reader that began after a complete
-/// checkpoint uses mark 0, and does not prevent a restart.
-///
-/// Source: <https://sqlite.org/walformat.html#wal_locks>
-pub(crate) fn has_wal_readers(connection: &Connection) -> bool {
-    const READ_MARK_1_LOCK: c_int = 4;
-    const READ_MARK_COUNT: c_int = 4;
-    let mut file: *mut ffi::sqlite3_file = ptr::null_mut();
-    // SAFETY: the handle is alive, and `file` is writable. The database file stays open as long as the connection. The
-    // checkpoint has mapped the WAL index, and the connection holds none of its locks.
-    unsafe {
-        let operation = ffi::SQLITE_FCNTL_FILE_POINTER;
-        ffi::sqlite3_file_control(connection.handle(), c"main".as_ptr(), operation, (&raw mut file).cast());
-        let Some(shm_lock) = file.as_ref().and_then(|file| file.pMethods.as_ref()?.xShmLock) else {
-            return false;
-        };
-        let change_lock = |action| {
-            shm_lock(
-                file,
-                READ_MARK_1_LOCK,
-                READ_MARK_COUNT,
-                action | ffi::SQLITE_SHM_EXCLUSIVE,
-            )
-        };
-        if change_lock(ffi::SQLITE_SHM_LOCK) != ffi::SQLITE_OK {
-            return true;
-        }
-        change_lock(ffi::SQLITE_SHM_UNLOCK);
-        false
-    }
-}
-
 /// Returns whether `table` in the `main` database of `connection` is declared with AUTOINCREMENT.
 pub(crate) fn is_autoincrement_table(connection: &Connection, table: &str) -> bool {
     // SAFETY: the handle is alive, and `Connection` is used by one thread at a time.

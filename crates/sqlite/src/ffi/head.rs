@@ -440,6 +440,20 @@ impl Head {
         }
     }
 
+    /// Returns whether a read transaction of any process uses the WAL, so that SQLite cannot restart it.
+    ///
+    /// Like SQLite's `walRestartLog`, this function tries to lock read marks 1 to 4. A reader that began after a complete
+    /// checkpoint uses mark 0, and does not prevent a restart.
+    pub(crate) fn has_readers(&self) -> bool {
+        let state = self.state.lock();
+        let Some(shared) = &state.shared else { return false };
+        if shared.change_lock(RESTART_LOCK, ffi::SQLITE_SHM_LOCK) != ffi::SQLITE_OK {
+            return true;
+        }
+        shared.change_lock(RESTART_LOCK, ffi::SQLITE_SHM_UNLOCK);
+        false
+    }
+
     /// If another process has a read transaction open, returns the position up to which the WAL has been checkpointed.
     pub(crate) fn find_outside_reader(&self) -> Option<WalPosition> {
         let state = self.state.lock();
@@ -494,11 +508,19 @@ impl Head {
         }
     }
 
-    /// Returns whether the last frame of each page among `frames` is intact. Records the failure otherwise.
+    /// Returns whether a checkpoint may pass `frames`. Records the failure otherwise.
+    ///
+    /// A checkpoint copies only the last frame of each page, but the next startup reads all of them. Once a frame is known
+    /// to be corrupt, only the copied frames are verified, so that a checkpoint and a restart of the WAL can remove it.
     pub(super) fn verify_frames(&self, frames: RangeInclusive<u32>) -> bool {
         let Some(checksums) = &self.checksums else { return true };
+        let frames = if checksums.has_corrupt_frame() {
+            checksums.list_latest_frames(frames)
+        } else {
+            frames.collect()
+        };
         let mut content = vec![0; self.page_bytes as usize];
-        for frame in checksums.list_latest_frames(frames) {
+        for frame in frames {
             match self.read_frame(frame, &mut content) {
                 Ok(offset) if checksums.verify_wal_read(offset, &content).is_ok() => {}
                 Ok(_) => return false,

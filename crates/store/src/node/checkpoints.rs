@@ -111,7 +111,7 @@ impl Checkpoints {
 
     /// Copies the whole WAL into the database file, if pending commits and readers allow that.
     pub(super) async fn complete(&self) {
-        if self.is_database_intact() {
+        if self.may_complete() {
             self.run_or_stop(Applier::complete_checkpoint).await;
         }
     }
@@ -122,7 +122,7 @@ impl Checkpoints {
             applier.discard_pending_commits()?;
             applier.complete_checkpoint()
         };
-        if !self.is_database_intact() || self.run_or_stop(complete).await != Some(true) {
+        if !self.may_complete() || self.run_or_stop(complete).await != Some(true) {
             warn!("stopping without a complete checkpoint; db.sqlite lacks the latest writes without its WAL");
         }
     }
@@ -134,10 +134,11 @@ impl Checkpoints {
     }
 
     /// Returns false if the node is quarantined or corrupt, or has stopped itself. Its files may then be needed as they
-    /// are.
-    fn is_database_intact(&self) -> bool {
+    /// are. A corrupt WAL is the exception: a checkpoint can remove a replaced frame at which the next startup would fail.
+    fn may_complete(&self) -> bool {
+        let has_corrupt_frame = self.databases.checksums().get().has_corrupt_frame();
         !self.health.is_quarantined()
-            && self.health.describe_corruption().is_none()
+            && (has_corrupt_frame || self.health.describe_corruption().is_none())
             && self.state.stopped.borrow().is_none()
     }
 

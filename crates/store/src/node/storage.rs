@@ -152,10 +152,6 @@ impl Storage {
     /// Makes the database durable, checkpoints it, closes all files and unlocks the data directory. Raft must have
     /// stopped.
     pub(super) async fn close(&self) {
-        // A read may have kept the WAL from restarting, and the next startup would fail at its corrupt frame.
-        if self.databases.checksums().get().has_corrupt_frame() {
-            self.checkpoints.finish().await;
-        }
         match self.executor.make_durable().await {
             Ok(_) => self.checkpoints.complete_at_shutdown().await,
             Err(error) => {

@@ -8,12 +8,14 @@ use std::time::Duration;
 
 use common::responses::cluster::WriteMode;
 use protocol::request::ReadLevel;
+use store::config::Config;
 use store::environment::Runner;
 use store::{Error, Node};
 use tokio::time::{sleep, timeout};
 
+use crate::crashes::copy_dir;
 use crate::page_checksums::{database_path, flip_text, restart};
-use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query};
+use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, wait_for};
 use crate::write_pause::set_writes;
 
 const KIB: u64 = 1024;
@@ -35,10 +37,15 @@ fn wal_path(dir: &Path) -> PathBuf {
 
 /// Starts a single node that has [`PRICE`] only in its WAL and in its log.
 async fn start_node() -> (Cluster, Node) {
+    start_node_with(|_| ()).await
+}
+
+async fn start_node_with(change: impl Fn(&mut Config)) -> (Cluster, Node) {
     let cluster = Cluster::form_with_runner(Runner::Inline, &["a"], |config| {
         config.disk_watermark = WATERMARK_BYTES;
         config.log.segment_bytes = 64 * KIB;
         config.snapshot_entries = 16;
+        change(config);
     })
     .await;
     let node = cluster.leader().await;
@@ -66,16 +73,53 @@ async fn insert_reading(node: &Node) -> Result<(), Error> {
     execute(node, &[&sql]).await.map(drop)
 }
 
+/// Adds a reading that is large enough to start a checkpoint, if `snapshot_wal_bytes` is 400,000.
+async fn insert_large_reading(node: &Node) {
+    execute_ok(node, &["INSERT INTO reading VALUES(zeroblob(500000))"]).await;
+}
+
+/// Adds a reading, and corrupts its WAL frame. Returns the index of its entry.
+async fn insert_corrupt_reading(cluster: &Cluster, node: &Node) -> u64 {
+    cluster.network.expects_corruption.store(true, Ordering::Relaxed);
+    let reply = execute_ok(node, &["INSERT INTO reading VALUES('value-200')"]).await;
+    flip_text(&wal_path(cluster.dirs[0].path()), "value-200");
+    reply.index
+}
+
+/// Opens a snapshot that keeps checkpoints from copying the later frames, as a backup does.
+fn open_reader(cluster: &Cluster) -> rusqlite::Connection {
+    let path = database_path(cluster.dirs[0].path());
+    let reader = rusqlite::Connection::open_with_flags(path, rusqlite::OpenFlags::SQLITE_OPEN_READ_ONLY).unwrap();
+    reader.execute_batch("BEGIN").unwrap();
+    reader.query_row(SELECT_PRICE, [], |_| Ok(())).unwrap();
+    reader
+}
+
+async fn assert_has_every_write(node: &Node, reading_count: usize) {
+    node.wait_ready(TIMEOUT).await.unwrap();
+    assert_eq!(query(node, SELECT_PRICE, ReadLevel::Weak).await.unwrap(), [PRICE]);
+    let readings = query(node, "SELECT rowid FROM reading", ReadLevel::Weak).await.unwrap();
+    assert_eq!(readings.len(), reading_count);
+}
+
 async fn assert_restart_repairs(mut cluster: Cluster, node: Node, reading_count: usize) {
     sleep(5 * SECOND).await;
     drop(node);
     let node = restart(&mut cluster, "a", |_| ()).await;
-    node.wait_ready(TIMEOUT).await.unwrap();
-    assert_eq!(query(&node, SELECT_PRICE, ReadLevel::Weak).await.unwrap(), [PRICE]);
-    let readings = query(&node, "SELECT rowid FROM reading", ReadLevel::Weak)
-        .await
-        .unwrap();
-    assert_eq!(readings.len(), reading_count);
+    assert_has_every_write(&node, reading_count).await;
+}
+
+/// Restarts the node with the database files that it has now, as if it had been killed. `readers` are dropped after the
+/// files have been copied.
+async fn restart_after_crash(cluster: &mut Cluster, readers: Vec<rusqlite::Connection>) -> Node {
+    let copy = tempfile::tempdir().unwrap();
+    copy_dir(&cluster.dirs[0].path().join("db"), copy.path());
+    drop(readers);
+    restart(cluster, "a", |dir| {
+        fs::remove_dir_all(dir.join("db")).unwrap();
+        copy_dir(copy.path(), &dir.join("db"));
+    })
+    .await
 }
 
 #[tokio::test(start_paused = true)]
@@ -127,24 +171,59 @@ async fn snapshots_keep_the_log() {
 #[tokio::test(start_paused = true)]
 async fn purge_finds_a_corrupt_frame_that_no_checkpoint_can_reach() {
     let (cluster, node) = start_node().await;
-    cluster.network.expects_corruption.store(true, Ordering::Relaxed);
-    // Like a backup, this snapshot keeps checkpoints from copying the later frames.
-    let reader = rusqlite::Connection::open_with_flags(
-        database_path(cluster.dirs[0].path()),
-        rusqlite::OpenFlags::SQLITE_OPEN_READ_ONLY,
-    )
-    .unwrap();
-    reader.execute_batch("BEGIN").unwrap();
-    reader.query_row(SELECT_PRICE, [], |_| Ok(())).unwrap();
-    let index = execute_ok(&node, &["INSERT INTO reading VALUES('value-200')"])
-        .await
-        .index;
-    flip_text(&wal_path(cluster.dirs[0].path()), "value-200");
+    let reader = open_reader(&cluster);
+    let index = insert_corrupt_reading(&cluster, &node).await;
 
     let error = node.snapshots().discard_through(index).await.unwrap_err();
     assert!(error.to_string().contains("restart the node"), "{error}");
     drop(reader);
     assert_restart_repairs(cluster, node, 1).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn corrupt_frame_that_a_write_has_replaced_does_not_outlive_a_routine_checkpoint() {
+    let (mut cluster, node) = start_node_with(|config| config.snapshot_wal_bytes = 400_000).await;
+    // With a complete log, the node would rebuild its database.
+    node.snapshots().take(Some(0)).await.unwrap();
+    insert_corrupt_reading(&cluster, &node).await;
+    // No later write restarts the WAL.
+    insert_large_reading(&node).await;
+    sleep(5 * SECOND).await;
+    assert!(fs::metadata(database_path(cluster.dirs[0].path())).unwrap().len() > 500_000);
+    drop(node);
+    let node = restart_after_crash(&mut cluster, Vec::new()).await;
+    assert_has_every_write(&node, 2).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_checkpoint_passes_a_corrupt_frame_during_a_backup() {
+    let (mut cluster, node) = start_node_with(|config| config.snapshot_wal_bytes = 400_000).await;
+    node.snapshots().take(Some(0)).await.unwrap();
+    insert_corrupt_reading(&cluster, &node).await;
+    insert_reading(&node).await.unwrap();
+    let reader = open_reader(&cluster);
+    insert_large_reading(&node).await;
+    sleep(5 * SECOND).await;
+    drop(node);
+    let node = restart(&mut cluster, "a", |_| drop(reader)).await;
+    assert_has_every_write(&node, 3).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn stop_removes_a_corrupt_frame_that_a_checkpoint_has_just_found() {
+    let (mut cluster, node) = start_node_with(|config| config.snapshot_wal_bytes = 400_000).await;
+    cluster.network.expects_corruption.store(true, Ordering::Relaxed);
+    execute_ok(&node, &["INSERT INTO reading VALUES('value-200')"]).await;
+    node.snapshots().take(Some(0)).await.unwrap();
+    flip_text(&wal_path(cluster.dirs[0].path()), "value-200");
+    insert_large_reading(&node).await;
+    wait_for("the checkpoint", || {
+        node.status().health.checksums.has_corrupt_page.then_some(())
+    })
+    .await;
+    drop(node);
+    let node = restart(&mut cluster, "a", |_| ()).await;
+    assert_has_every_write(&node, 2).await;
 }
 
 #[tokio::test(start_paused = true)]

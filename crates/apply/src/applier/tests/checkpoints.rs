@@ -228,6 +228,33 @@ fn checkpoint_does_not_pass_a_corrupt_frame_while_a_reader_prevents_the_restart(
     assert!(!fixture.applier().database.writer.wal().detect_corruption());
 }
 
+#[tokio::test(start_paused = true)]
+async fn routine_checkpoint_does_not_pass_a_corrupt_frame_while_a_reader_prevents_the_restart() {
+    let mut fixture = Fixture::new();
+    let now = Instant::now();
+    let forks = create_table_and_forks(&mut fixture, Arc::new(move || now));
+    assert!(fixture.applier().complete_checkpoint().unwrap());
+    let floor_path = fixture.generations.current().database().with_extension("floor");
+    let floor = std::fs::read(&floor_path).unwrap();
+    fixture.execute("CREATE TABLE filler(value)");
+    fixture.execute("INSERT INTO t VALUES('price-100')");
+    fixture.flip_text_in_wal("price-100");
+    fixture.execute("INSERT INTO t VALUES(2)");
+
+    let fork = forks.open(&ForkOptions::default()).unwrap();
+    // The first checkpoint finds the corrupt frame, and the later ones know of it.
+    for _ in 0..3 {
+        fixture.execute("INSERT INTO filler VALUES(zeroblob(100000))");
+        run_maintenance(&mut fixture).await;
+    }
+    assert_eq!(std::fs::read(&floor_path).unwrap(), floor);
+
+    // A backfill in the background would pass the frame, and leave the restart to a later call.
+    drop(fork);
+    fixture.execute("INSERT INTO filler VALUES(zeroblob(2000000))");
+    assert!(!fixture.applier().database.writer.wal().detect_corruption());
+}
+
 /// Runs five iterations of the maintenance loop, in virtual time.
 async fn run_maintenance(fixture: &mut Fixture) {
     for _ in 0..5 {
