@@ -90,7 +90,8 @@ impl Snapshots {
     ///
     /// # Errors
     ///
-    /// With an explicit `trailing`, returns the error of [`Self::check_can_purge`]. Otherwise the purge is postponed.
+    /// With an explicit `trailing`, returns the error of [`Self::check_can_purge`]. Otherwise the purge is postponed;
+    /// see `Self::continue_purge`.
     pub async fn take(&self, trailing: Option<u64>) -> Result<bool, Error> {
         let applied = *self.state.applied.borrow();
         let has_new_entries = self.state.last_snapshot.borrow().index < applied;
@@ -110,22 +111,17 @@ impl Snapshots {
         if trailing.is_some() {
             outgoing.stop_retaining_for_catch_up();
         }
-        let through = index.saturating_sub(retained_entries);
-        // Writes wait for the verification, and a WAL that readers hold can be too large to read at every snapshot.
-        if self.would_purge_only_log(through) && (trailing.is_some() || !self.state.applier.is_wal_oversized()) {
-            self.checkpoints.verify_wal().await;
+        outgoing.request_purge(index.saturating_sub(retained_entries));
+        match trailing {
+            Some(_) => self.purge_log().await?,
+            None => self.continue_purge().await?,
         }
-        outgoing.request_purge(through);
-        match self.purge_log().await {
-            Err(Error::CorruptWal) if trailing.is_none() => Ok(has_new_entries),
-            purged => purged.map(|()| has_new_entries),
-        }
+        Ok(has_new_entries)
     }
 
-    /// Returns whether a request to purge through `index` would give up further entries that no other voter has.
-    fn would_purge_only_log(&self, index: u64) -> bool {
-        index > self.compaction.outgoing.requested_through()
-            && !self.raft_node.membership().has_other_voters(self.raft_node.id())
+    /// Returns whether no other voter has the entries that this node purges.
+    fn is_sole_voter(&self) -> bool {
+        !self.raft_node.membership().has_other_voters(self.raft_node.id())
     }
 
     /// Fails with [`Error::CorruptWal`] while the log must not be purged.
@@ -177,22 +173,41 @@ impl Snapshots {
         let outgoing = &self.compaction.outgoing;
         // Without trailing entries, the WAL would have the only copy of the latest writes. A checkpoint moves them to the
         // database file, but a reader, a pending commit or a corrupt page can prevent it.
-        if self.would_purge_only_log(through) {
+        if through > outgoing.requested_through() && self.is_sole_voter() {
             self.checkpoints.complete().await;
-            self.checkpoints.verify_wal().await;
         }
         outgoing.request_purge(through);
         self.purge_log().await?;
         Ok(through)
     }
 
-    /// Purges the log as far as has been requested, except for the entries that the receivers of transfers need.
+    /// Like [`Self::purge_log`], for a routine purge, which a later call can continue. It waits while the WAL is corrupt,
+    /// which the problem `database_corrupt` reports.
+    ///
+    /// It also waits while readers hold a sole voter's WAL, which can then be too large to verify before every purge.
+    /// [`super::log_space`] purges the log anyway if the node is short of disk space or memory.
+    pub(super) async fn continue_purge(&self) -> Result<(), Error> {
+        if self.state.applier.is_wal_oversized() && self.is_sole_voter() {
+            return Ok(());
+        }
+        match self.purge_log().await {
+            Err(Error::CorruptWal) => Ok(()),
+            purged => purged,
+        }
+    }
+
+    /// Purges the log as far as has been requested, except for the entries that the receivers of transfers need. A sole
+    /// voter first verifies its WAL, and writes wait for that.
     ///
     /// # Errors
     ///
     /// See [`Self::check_can_purge`]. The request then remains for a later call.
     pub(super) async fn purge_log(&self) -> Result<(), Error> {
         self.check_can_purge()?;
+        if self.compaction.outgoing.can_advance_purge() && self.is_sole_voter() {
+            self.checkpoints.verify_wal().await;
+            self.check_can_purge()?;
+        }
         match self.compaction.outgoing.advance_purge() {
             Some(through) => self.compaction.trigger_purge(through).await,
             None => Ok(()),

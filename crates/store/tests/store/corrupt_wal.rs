@@ -181,6 +181,24 @@ async fn purge_finds_a_corrupt_frame_that_no_checkpoint_can_reach() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn snapshots_keep_the_log_while_a_reader_holds_an_oversized_wal() {
+    let (mut cluster, node) = start_node_with(|config| config.snapshot_wal_bytes = 40_000).await;
+    let reader = open_reader(&cluster);
+    for _ in 0..50 {
+        insert_reading(&node).await.unwrap();
+    }
+    insert_corrupt_reading(&cluster, &node).await;
+    for _ in 0..50 {
+        insert_reading(&node).await.unwrap();
+    }
+    node.snapshots().take(None).await.unwrap();
+    sleep(5 * SECOND).await;
+    drop(node);
+    let node = restart_after_crash(&mut cluster, vec![reader]).await;
+    assert_has_every_write(&node, 101).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn corrupt_frame_that_a_write_has_replaced_does_not_outlive_a_routine_checkpoint() {
     let (mut cluster, node) = start_node_with(|config| config.snapshot_wal_bytes = 400_000).await;
     // With a complete log, the node would rebuild its database.

@@ -20,7 +20,6 @@ use tracing::{debug, warn};
 
 use crate::config::ReapTimeouts;
 use crate::database::Databases;
-use crate::error::Error;
 use crate::health::ReplicaHealth;
 use crate::member::Peer;
 use crate::node::checkpoints::Checkpoints;
@@ -256,16 +255,14 @@ struct Compaction {
 }
 
 impl Compaction {
-    /// Continues a purge of the log that a transfer or a corrupt WAL frame has delayed.
+    /// Continues a purge of the log that a transfer, or a corrupt or oversized WAL, has delayed.
     async fn continue_purge(self) {
         if self.health.is_quarantined() {
             return;
         }
-        match self.snapshots.purge_log().await {
-            // The problem `database_corrupt` reports the corrupt frame.
-            Ok(()) | Err(Error::CorruptWal) => {}
+        if let Err(error) = self.snapshots.continue_purge().await {
             // Raft has stopped, which `tasks::stop_on_raft_exit` reports.
-            Err(error) => debug!(%error, "could not purge the log"),
+            debug!(%error, "could not purge the log");
         }
     }
 
