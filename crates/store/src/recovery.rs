@@ -331,7 +331,7 @@ fn only_voter_hint(database: &Path) -> String {
     format!(
         "this node is the only voter, so it cannot resync: move the data directory to a safe place, start the node \
          with an empty data directory, and load a backup; or try to salvage the remaining data by importing this \
-         file with `quorlite restore file {}`",
+         file with `quorlite restore file {}` (see docs/operations/disaster-recovery.md#salvage-rows)",
         database.display()
     )
 }
