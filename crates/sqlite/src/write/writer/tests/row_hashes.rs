@@ -72,6 +72,8 @@ const DISTINCT_WRITES: &[&str] = &[
     "INSERT INTO counted VALUES(5); DELETE FROM counted WHERE id = 5",
     "INSERT INTO counted VALUES(6); DELETE FROM counted WHERE id = 6",
     "INSERT INTO sqlite_sequence VALUES('counted', 7)",
+    "INSERT INTO counted VALUES(8); UPDATE sqlite_sequence SET seq = 9",
+    "INSERT INTO counted VALUES(8); DELETE FROM sqlite_sequence WHERE name = 'counted'",
     "CREATE INDEX by_r ON t(r)",
     "CREATE INDEX by_r ON t(r DESC)",
     "ALTER TABLE u ADD COLUMN b DEFAULT 'grüße'",
@@ -128,6 +130,14 @@ fn frozen_format_of_row_hashes() {
     for encoding in ["UTF-16le", "UTF-16be"] {
         let hash = Fixture::with_schema(encoding).hash_rows("UPDATE t SET a = 'grüße' WHERE id = 1");
         encodings.push((format!("UPDATE in {encoding}"), hash.to_be_bytes().to_vec()));
+    }
+    // The record has a header of five bytes. It is the largest whose values a delete hashes, and then one byte larger.
+    for bytes in [(1 << 20) - 5, (1 << 20) - 4] {
+        let mut db = Fixture::with_schema("UTF-8");
+        let inserted = db.hash_rows(&format!("INSERT INTO notes_archive VALUES(zeroblob({bytes}))"));
+        let deleted = db.hash_rows("DELETE FROM notes_archive WHERE rowid = 1");
+        assert_eq!(deleted == inserted.wrapping_neg(), bytes + 5 <= 1 << 20, "{bytes}");
+        encodings.push((format!("DELETE of {bytes} bytes"), deleted.to_be_bytes().to_vec()));
     }
     fixtures::check_encodings("row-hashes", encodings);
 }
