@@ -1319,7 +1319,7 @@ paths:
                       type: object
                       required: [name, severity, node, since, summary, description, remedy, reported_by]
                       properties:
-                        name: { type: string, description: The stable name of the kind of problem. Later releases may add names. }
+                        name: { type: string, description: The kind of problem. Only the names in docs/reference/stability.md are stable. }
                         severity: { type: string, enum: [warning, critical] }
                         node: { type: string, description: The ID of the affected node. }
                         since: { type: string, format: date-time }

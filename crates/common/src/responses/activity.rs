@@ -159,7 +159,7 @@ pub enum Health {
 /// A condition that needs an operator.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Problem {
-    /// The stable name of the condition, e.g. `clock_skew`.
+    /// The name of the condition, e.g. `no_leader`.
     pub name: String,
     /// How urgent the problem is.
     pub severity: Health,
