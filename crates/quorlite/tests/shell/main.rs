@@ -15,9 +15,14 @@ mod migrate;
 #[path = "../support/node.rs"]
 mod node;
 mod pg_dump;
+mod proxy;
+#[allow(dead_code, reason = "each test program uses only some of the helpers")]
+#[path = "../support/proxy_process.rs"]
+mod proxy_process;
 mod rqbench;
 mod scripts;
 mod terminal;
 mod tls;
 mod transactions;
+mod undo;
 mod users;

@@ -9,5 +9,8 @@ mod large_scripts;
 #[path = "../support/node.rs"]
 mod node;
 mod proxy;
+#[allow(dead_code, reason = "each test program uses only some of the helpers")]
+#[path = "../support/proxy_process.rs"]
+mod proxy_process;
 mod recovery;
 mod rolling_restart;

@@ -5,7 +5,7 @@ use std::process::Command;
 use launcher::SupervisedNode;
 
 use crate::node::{http_get, is_ready, wait_until};
-use crate::proxy::{Proxy, run_under_write_load};
+use crate::proxy_process::{Proxy, run_under_write_load};
 
 fn run_rolling_restart(port: u16, command: &str) -> (bool, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_quorlite"))
