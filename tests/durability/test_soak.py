@@ -12,9 +12,9 @@ retention deletes the old backups.
 
 Fails if an acknowledged write is lost or applied twice, a node exits, is blocked or reports corruption, or the log
 archive does not restore the final state. Also fails if the memory, file descriptors or disk usage of the first node
-or the replica grow beyond `GROWTH_MAX` between the second and the last quarter of the run. The first quarter is the warmup, in which the
-caches fill. Prints the kinds of problems that the nodes have reported, and draws the first node's resources in
-`target/soak.svg`.
+or the replica grow beyond `GROWTH_MAX` between the second and the last quarter of the run. The first quarter is the
+warmup, in which the caches fill. Prints the kinds of problems that the nodes have reported, and draws the first node's
+resources in `target/soak.svg`. docs/internals/testing.md explains the problems that are expected.
 """
 
 import collections
