@@ -8,6 +8,7 @@
 //!   error there stops Raft.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use net::BoxFuture;
@@ -53,6 +54,8 @@ pub struct Snapshots {
     log: Log,
     raft_node: Arc<RaftNode>,
     databases: Arc<Databases>,
+    /// The index through which the routine snapshots of this handle and its clones allow the log to be purged.
+    routine_purge_index: Arc<AtomicU64>,
 }
 
 impl Snapshots {
@@ -66,6 +69,7 @@ impl Snapshots {
             log: components.log.clone(),
             raft_node: components.consensus.node.clone(),
             databases: components.databases.clone(),
+            routine_purge_index: Arc::default(),
         }
     }
 
@@ -107,21 +111,30 @@ impl Snapshots {
         let retained_entries = trailing.unwrap_or_else(|| {
             trailing_entry_count(&self.config, &self.log.status()).max(self.count_entries_for_catch_up(index))
         });
-        let outgoing = &self.compaction.outgoing;
+        let through = index.saturating_sub(retained_entries);
         if trailing.is_some() {
-            outgoing.stop_retaining_for_catch_up();
-        }
-        outgoing.request_purge(index.saturating_sub(retained_entries));
-        match trailing {
-            Some(_) => self.purge_log().await?,
-            None => self.continue_purge().await?,
+            self.compaction.outgoing.stop_retaining_for_catch_up();
+            self.request_purge(through).await;
+            self.purge_log().await?;
+        } else {
+            self.routine_purge_index.fetch_max(through, Ordering::Relaxed);
+            self.continue_purge().await?;
         }
         Ok(has_new_entries)
     }
 
-    /// Returns whether no other voter has the entries that this node purges.
-    fn is_sole_voter(&self) -> bool {
-        !self.raft_node.membership().has_other_voters(self.raft_node.id())
+    /// Records that the log should be purged through `index`. A sole voter first verifies its WAL, and writes wait for that.
+    async fn request_purge(&self, index: u64) {
+        if self.would_purge_only_log(index) {
+            self.checkpoints.verify_wal().await;
+        }
+        self.compaction.outgoing.request_purge(index);
+    }
+
+    /// Returns whether a request to purge through `index` would give up further entries that no other voter has.
+    fn would_purge_only_log(&self, index: u64) -> bool {
+        index > self.compaction.outgoing.requested_through()
+            && !self.raft_node.membership().has_other_voters(self.raft_node.id())
     }
 
     /// Fails with [`Error::CorruptWal`] while the log must not be purged.
@@ -170,13 +183,12 @@ impl Snapshots {
     /// needs are kept. Returns the index through which the purge was requested.
     pub(super) async fn purge_covered(&self, index: u64) -> Result<u64, Error> {
         let through = index.min(self.compaction.snapshot_index());
-        let outgoing = &self.compaction.outgoing;
         // Without trailing entries, the WAL would have the only copy of the latest writes. A checkpoint moves them to the
         // database file, but a reader, a pending commit or a corrupt page can prevent it.
-        if through > outgoing.requested_through() && self.is_sole_voter() {
+        if self.would_purge_only_log(through) {
             self.checkpoints.complete().await;
         }
-        outgoing.request_purge(through);
+        self.request_purge(through).await;
         self.purge_log().await?;
         Ok(through)
     }
@@ -187,8 +199,9 @@ impl Snapshots {
     /// It also waits while readers hold a sole voter's WAL, which can then be too large to verify before every purge.
     /// [`super::log_space`] purges the log anyway if the node is short of disk space or memory.
     pub(super) async fn continue_purge(&self) -> Result<(), Error> {
-        if self.state.applier.is_wal_oversized() && self.is_sole_voter() {
-            return Ok(());
+        let through = self.routine_purge_index.load(Ordering::Relaxed);
+        if !(self.state.applier.is_wal_oversized() && self.would_purge_only_log(through)) {
+            self.request_purge(through).await;
         }
         match self.purge_log().await {
             Err(Error::CorruptWal) => Ok(()),
@@ -196,18 +209,13 @@ impl Snapshots {
         }
     }
 
-    /// Purges the log as far as has been requested, except for the entries that the receivers of transfers need. A sole
-    /// voter first verifies its WAL, and writes wait for that.
+    /// Purges the log as far as has been requested, except for the entries that the receivers of transfers need.
     ///
     /// # Errors
     ///
     /// See [`Self::check_can_purge`]. The request then remains for a later call.
     pub(super) async fn purge_log(&self) -> Result<(), Error> {
         self.check_can_purge()?;
-        if self.compaction.outgoing.can_advance_purge() && self.is_sole_voter() {
-            self.checkpoints.verify_wal().await;
-            self.check_can_purge()?;
-        }
         match self.compaction.outgoing.advance_purge() {
             Some(through) => self.compaction.trigger_purge(through).await,
             None => Ok(()),

@@ -231,13 +231,12 @@ impl OutgoingTransfers {
             state.purged_through <= state.purge_requested,
             "the log was purged further than requested (D6)"
         );
-        state.purged_through = state.find_next_purge()?;
-        Some(state.purged_through)
-    }
-
-    /// Returns whether [`Self::advance_purge`] would return an index.
-    pub(crate) fn can_advance_purge(&self) -> bool {
-        self.state.lock().find_next_purge().is_some()
+        let retained = state.retentions().map(|(retained_after, _)| retained_after);
+        let through = retained.fold(state.purge_requested, u64::min);
+        (through > state.purged_through).then(|| {
+            state.purged_through = through;
+            through
+        })
     }
 
     /// Returns the last result of [`Self::advance_purge`], or 0.
@@ -310,13 +309,6 @@ impl TransferState {
             .values()
             .map(|follower| (follower.retained_after, &follower.claim));
         copies.chain(followers)
-    }
-
-    /// Returns the index through which the log may be purged now, or `None` if that index has not advanced.
-    fn find_next_purge(&self) -> Option<u64> {
-        let retained = self.retentions().map(|(retained_after, _)| retained_after);
-        let through = retained.fold(self.purge_requested, u64::min);
-        (through > self.purged_through).then_some(through)
     }
 
     fn check_log_is_retained(&self, requirement: CopyRequirement) -> io::Result<()> {
