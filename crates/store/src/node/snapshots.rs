@@ -8,7 +8,7 @@
 //!   error there stops Raft.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use net::BoxFuture;
@@ -54,8 +54,6 @@ pub struct Snapshots {
     log: Log,
     raft_node: Arc<RaftNode>,
     databases: Arc<Databases>,
-    /// The index through which the routine snapshots of this handle and its clones allow the log to be purged.
-    routine_purge_index: Arc<AtomicU64>,
 }
 
 impl Snapshots {
@@ -69,7 +67,6 @@ impl Snapshots {
             log: components.log.clone(),
             raft_node: components.consensus.node.clone(),
             databases: components.databases.clone(),
-            routine_purge_index: Arc::default(),
         }
     }
 
@@ -111,30 +108,21 @@ impl Snapshots {
         let retained_entries = trailing.unwrap_or_else(|| {
             trailing_entry_count(&self.config, &self.log.status()).max(self.count_entries_for_catch_up(index))
         });
-        let through = index.saturating_sub(retained_entries);
+        let outgoing = &self.compaction.outgoing;
         if trailing.is_some() {
-            self.compaction.outgoing.stop_retaining_for_catch_up();
-            self.request_purge(through).await;
-            self.purge_log().await?;
-        } else {
-            self.routine_purge_index.fetch_max(through, Ordering::Relaxed);
-            self.continue_purge().await?;
+            outgoing.stop_retaining_for_catch_up();
+        }
+        outgoing.request_purge(index.saturating_sub(retained_entries));
+        match trailing {
+            Some(_) => self.purge_log().await?,
+            None => self.continue_purge().await?,
         }
         Ok(has_new_entries)
     }
 
-    /// Records that the log should be purged through `index`. A sole voter first verifies its WAL, and writes wait for that.
-    async fn request_purge(&self, index: u64) {
-        if self.would_purge_only_log(index) {
-            self.checkpoints.verify_wal().await;
-        }
-        self.compaction.outgoing.request_purge(index);
-    }
-
-    /// Returns whether a request to purge through `index` would give up further entries that no other voter has.
-    fn would_purge_only_log(&self, index: u64) -> bool {
-        index > self.compaction.outgoing.requested_through()
-            && !self.raft_node.membership().has_other_voters(self.raft_node.id())
+    /// Returns whether no other voter has the entries that this node purges.
+    fn is_sole_voter(&self) -> bool {
+        !self.raft_node.membership().has_other_voters(self.raft_node.id())
     }
 
     /// Fails with [`Error::CorruptWal`] while the log must not be purged.
@@ -183,12 +171,13 @@ impl Snapshots {
     /// needs are kept. Returns the index through which the purge was requested.
     pub(super) async fn purge_covered(&self, index: u64) -> Result<u64, Error> {
         let through = index.min(self.compaction.snapshot_index());
+        let outgoing = &self.compaction.outgoing;
         // Without trailing entries, the WAL would have the only copy of the latest writes. A checkpoint moves them to the
         // database file, but a reader, a pending commit or a corrupt page can prevent it.
-        if self.would_purge_only_log(through) {
+        if through > outgoing.requested_through() && self.is_sole_voter() {
             self.checkpoints.complete().await;
         }
-        self.request_purge(through).await;
+        outgoing.request_purge(through);
         self.purge_log().await?;
         Ok(through)
     }
@@ -199,9 +188,8 @@ impl Snapshots {
     /// It also waits while readers hold a sole voter's WAL, which can then be too large to verify before every purge.
     /// [`super::log_space`] purges the log anyway if the node is short of disk space or memory.
     pub(super) async fn continue_purge(&self) -> Result<(), Error> {
-        let through = self.routine_purge_index.load(Ordering::Relaxed);
-        if !(self.state.applier.is_wal_oversized() && self.would_purge_only_log(through)) {
-            self.request_purge(through).await;
+        if self.state.applier.is_wal_oversized() && self.needs_wal_verification() {
+            return Ok(());
         }
         match self.purge_log().await {
             Err(Error::CorruptWal) => Ok(()),
@@ -209,16 +197,37 @@ impl Snapshots {
         }
     }
 
-    /// Purges the log as far as has been requested, except for the entries that the receivers of transfers need.
+    /// Purges the log as far as has been requested, except for the entries that the receivers of transfers need. A sole
+    /// voter first verifies its WAL, and writes wait for that. One verification covers all earlier requests, because the
+    /// purge advances in many small steps while a receiver catches up.
     ///
     /// # Errors
     ///
     /// See [`Self::check_can_purge`]. The request then remains for a later call.
     pub(super) async fn purge_log(&self) -> Result<(), Error> {
         self.check_can_purge()?;
-        match self.compaction.outgoing.advance_purge() {
+        if self.needs_wal_verification() {
+            let requested = self.compaction.outgoing.requested_through();
+            self.checkpoints.verify_wal().await;
+            self.check_can_purge()?;
+            self.compaction.verified_through.fetch_max(requested, Ordering::Relaxed);
+        }
+        match self.compaction.outgoing.advance_purge(self.purge_limit()) {
             Some(through) => self.compaction.trigger_purge(through).await,
             None => Ok(()),
+        }
+    }
+
+    fn needs_wal_verification(&self) -> bool {
+        self.compaction.outgoing.purgeable_through() > self.purge_limit()
+    }
+
+    /// Returns the index through which the log may be purged without another verification of the WAL.
+    fn purge_limit(&self) -> u64 {
+        if self.is_sole_voter() {
+            self.compaction.verified_through.load(Ordering::Relaxed)
+        } else {
+            u64::MAX
         }
     }
 

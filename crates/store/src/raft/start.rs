@@ -1,6 +1,7 @@
 //! Starts Raft on a node whose log and database are open.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use apply::changes::ChangeLog;
 use openraft::{SnapshotPolicy, StepDownPolicy};
@@ -172,6 +173,7 @@ impl Consensus {
             compaction: Arc::new(LogCompaction {
                 node: node.clone(),
                 outgoing: sender.outgoing.clone(),
+                verified_through: AtomicU64::new(0),
             }),
             node,
             reads,

@@ -2,6 +2,7 @@
 #![expect(clippy::expect_used, reason = "test helpers may panic")]
 
 use std::ops::ControlFlow;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use sqlite::{JournalMode, QueryCancelToken};
@@ -13,6 +14,7 @@ use store::node::backup::BackupKind;
 use tempfile::TempDir;
 use tokio::time::sleep;
 
+use crate::page_checksums::{database_path, flip_text};
 use crate::support::{
     Cluster, TIMEOUT, config, execute_ok, installed_snapshots, list_problems, open_with_runner, wait_for,
 };
@@ -139,6 +141,48 @@ async fn one_transfer_suffices_however_many_entries_are_written() {
         (job.total_bytes, 1)
     );
     wait_until_released(&leader).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn sole_voter_verifies_its_wal_when_a_transfer_stops_delaying_the_purge() {
+    let (cluster, leader) = form_leader(Runner::Inline, |config| config.snapshot_wal_bytes = 64 << 20).await;
+    let (replica, _dir) = add_replica(&cluster, &leader, "r").await;
+    wait_for_partial_copy(&replica).await;
+    // This purges every entry that the transfer does not need.
+    leader.snapshots().take(Some(0)).await.expect("a snapshot");
+    let index = execute_ok(&leader, &["INSERT INTO t VALUES('value-200')"]).await.index;
+    leader.snapshots().take(Some(0)).await.expect("a snapshot");
+    cluster.network.expects_corruption.store(true, Ordering::Relaxed);
+    let wal_path = database_path(cluster.dirs[0].path()).with_extension("sqlite-wal");
+    flip_text(&wal_path, "value-200");
+
+    // Writes wait for each verification, so a request that cannot purge anything must not start one.
+    execute_ok(&leader, &[SMALL_WRITE]).await;
+    leader.snapshots().take(Some(0)).await.expect("no verification");
+
+    let is_corrupt = || leader.snapshots().check_can_purge().is_err();
+    wait_for("the verification", || is_corrupt().then_some(())).await;
+    assert_eq!(installed_snapshots(&replica), 1);
+    assert!(leader.status().purged < index);
+}
+
+#[tokio::test(start_paused = true)]
+async fn sole_voter_verifies_its_wal_once_for_a_purge_that_advances_in_steps() {
+    let (cluster, leader) = form_leader(Runner::Inline, |config| config.snapshot_wal_bytes = 64 << 20).await;
+    let (replica, _dir) = add_replica(&cluster, &leader, "r").await;
+    wait_for_partial_copy(&replica).await;
+    let purged = leader.status().purged;
+    let index = execute_ok(&leader, &["INSERT INTO t VALUES('value-200')"]).await.index;
+    leader.snapshots().take(Some(0)).await.expect("a snapshot");
+    wait_for("the first step", || (leader.status().purged > purged).then_some(())).await;
+    assert!(leader.status().purged < index);
+
+    // A second verification would find this frame, and stop the purge.
+    cluster.network.expects_corruption.store(true, Ordering::Relaxed);
+    execute_ok(&leader, &["INSERT INTO t VALUES('value-300')"]).await;
+    let wal_path = database_path(cluster.dirs[0].path()).with_extension("sqlite-wal");
+    flip_text(&wal_path, "value-300");
+    wait_for("the last step", || (leader.status().purged == index).then_some(())).await;
 }
 
 #[tokio::test(start_paused = true)]

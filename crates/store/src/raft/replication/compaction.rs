@@ -1,6 +1,7 @@
 //! Requests snapshots and log purges from openraft, whose own policies for both are disabled.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use crate::error::Error;
 use crate::raft::errors::convert_fatal_error;
@@ -13,6 +14,8 @@ pub(crate) struct LogCompaction {
     pub(in crate::raft) node: Arc<RaftNode>,
     /// The copies of the database that this node is sending, and the log entries that it retains for their receivers.
     pub outgoing: Arc<OutgoingTransfers>,
+    /// The highest requested purge after which a sole voter has found its WAL intact, or 0.
+    pub verified_through: AtomicU64,
 }
 
 impl LogCompaction {

@@ -224,19 +224,24 @@ impl OutgoingTransfers {
         self.state.lock().purge_requested
     }
 
-    /// Returns the index through which the caller must now purge the log, or `None` if that index has not advanced.
-    pub(crate) fn advance_purge(&self) -> Option<u64> {
+    /// Returns the index through which the caller must now purge the log, which is at most `limit`, or `None` if that
+    /// index has not advanced.
+    pub(crate) fn advance_purge(&self, limit: u64) -> Option<u64> {
         let mut state = self.state.lock();
         debug_assert!(
             state.purged_through <= state.purge_requested,
             "the log was purged further than requested (D6)"
         );
-        let retained = state.retentions().map(|(retained_after, _)| retained_after);
-        let through = retained.fold(state.purge_requested, u64::min);
+        let through = state.purgeable_through().min(limit);
         (through > state.purged_through).then(|| {
             state.purged_through = through;
             through
         })
+    }
+
+    /// Returns the index through which a purge has been requested and no transfer needs the log.
+    pub(crate) fn purgeable_through(&self) -> u64 {
+        self.state.lock().purgeable_through()
     }
 
     /// Returns the last result of [`Self::advance_purge`], or 0.
@@ -309,6 +314,11 @@ impl TransferState {
             .values()
             .map(|follower| (follower.retained_after, &follower.claim));
         copies.chain(followers)
+    }
+
+    fn purgeable_through(&self) -> u64 {
+        let retained = self.retentions().map(|(retained_after, _)| retained_after);
+        retained.fold(self.purge_requested, u64::min)
     }
 
     fn check_log_is_retained(&self, requirement: CopyRequirement) -> io::Result<()> {
