@@ -290,6 +290,8 @@ fn lock_state(state: &Mutex<State>) -> MutexGuard<'_, State> {
 }
 
 async fn serve_connection(stream: TcpStream, state: &Mutex<State>) -> io::Result<()> {
+    // A response takes several writes, so Nagle's algorithm would delay it by 40 ms, until the client's delayed ACK.
+    stream.set_nodelay(true)?;
     let mut stream = BufReader::new(stream);
     // A read fails when the client closes the connection.
     while let Ok(request) = http_wire::Request::read_async(&mut stream).await {
