@@ -71,12 +71,3 @@ async fn revoked_token_is_rejected_on_an_open_socket() {
         "AUTH_JWT_INVALID"
     );
 }
-
-#[tokio::test]
-async fn idle_socket_receives_pings_before_a_gateway_would_close_it() {
-    let (_temp_dir, dir) = temp_data_dir();
-    let server = TestServer::start(&dir, &[]).await;
-    let mut socket = open_authenticated_stream(&server, None).await;
-    let next = tokio::time::timeout(std::time::Duration::from_secs(30), socket.next()).await;
-    assert!(matches!(next, Ok(Some(Ok(Message::Ping(_))))), "{next:?}");
-}

@@ -1,5 +1,5 @@
-//! End-to-end tests of the `quorlited` binary that take several seconds each, because they move a lot of data or start
-//! many clusters. `cargo test` omits them. `.ci/run` runs them with `--test slow`.
+//! End-to-end tests of the `quorlited` binary that take several seconds each, because they move a lot of data, start
+//! many clusters or wait for a timer. `cargo test` omits them. `.ci/run` runs them with `--test slow`.
 
 #![allow(clippy::unwrap_used, reason = "a test's failure is a panic")]
 
@@ -18,6 +18,7 @@ mod problems;
 mod recovery;
 mod shutdown;
 mod stolen_tokens;
+mod websockets;
 
 #[allow(dead_code, reason = "each test program uses only some of the helpers")]
 #[path = "../support"]
