@@ -110,13 +110,15 @@ impl LogResources {
             .min(self.applied.saturating_sub(self.entries_max / 4));
         // Each purge costs a snapshot, so wait until it releases a good part of the index.
         let step = self.entries_max / 8;
-        if entries > self.entries_max {
+        let through = if entries > self.entries_max {
             archived.max(self.applied - (self.entries_max - step))
         } else if entries > self.entries_max / 2 && archived >= self.purged + step {
             archived
         } else {
             0
-        }
+        };
+        // A slow member can delay the purge. Without rounding, every write would then lead to a new one.
+        through - through % step.max(1)
     }
 
     /// Returns the last entry that neither the database nor the log archive needs from the log.

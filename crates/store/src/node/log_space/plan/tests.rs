@@ -91,8 +91,25 @@ fn index_is_limited_and_archived_entries_go_first() {
         resources.plan(Routine).purge_through
     };
     assert_eq!(plan_purge(2400, None), 0);
-    assert_eq!(plan_purge(1600, None), 650);
-    assert_eq!(plan_purge(1600, Some(300)), 300);
+    assert_eq!(plan_purge(1600, None), 600);
+    assert_eq!(plan_purge(1600, Some(300)), 200);
     assert_eq!(plan_purge(1600, Some(10)), 0);
-    assert_eq!(plan_purge(800, Some(10)), 350);
+    assert_eq!(plan_purge(800, Some(10)), 300);
+}
+
+#[test]
+fn delayed_purge_for_memory_does_not_advance_with_every_entry() {
+    for archived in [None, Some(10)] {
+        let plan_purge = |applied| {
+            let resources = LogResources {
+                entries_max: 800,
+                applied,
+                ..make_resources(u64::MAX, archived)
+            };
+            resources.plan(Routine).purge_through
+        };
+        let mut plans: Vec<u64> = (1000..1300).map(plan_purge).collect();
+        plans.dedup();
+        assert_eq!(plans.len(), 3, "{plans:?}");
+    }
 }
