@@ -127,10 +127,11 @@ impl Checkpoints {
         }
     }
 
-    /// Looks for a corrupt WAL frame that no query has read. The page checksums report the result.
-    pub(super) async fn verify_wal(&self) {
-        self.run_or_stop(|applier: &mut Applier| Ok(applier.database().writer().wal().detect_corruption()))
-            .await;
+    /// Looks for a corrupt WAL frame that no query has read. The page checksums report the result. Returns false if the
+    /// WAL was not read, because the node is stopping.
+    pub(super) async fn verify_wal(&self) -> bool {
+        let verify = |applier: &mut Applier| Ok(applier.database().writer().wal().detect_corruption());
+        self.run_or_stop(verify).await.is_some()
     }
 
     /// Returns false if the node is quarantined or corrupt, or has stopped itself. Its files may then be needed as they

@@ -208,9 +208,10 @@ impl Snapshots {
         self.check_can_purge()?;
         if self.needs_wal_verification() {
             let requested = self.compaction.outgoing.requested_through();
-            self.checkpoints.verify_wal().await;
-            self.check_can_purge()?;
-            self.compaction.verified_through.fetch_max(requested, Ordering::Relaxed);
+            if self.checkpoints.verify_wal().await {
+                self.check_can_purge()?;
+                self.compaction.verified_through.fetch_max(requested, Ordering::Relaxed);
+            }
         }
         match self.compaction.outgoing.advance_purge(self.purge_limit()) {
             Some(through) => self.compaction.trigger_purge(through).await,
