@@ -42,7 +42,6 @@ mod replica;
 mod result_check;
 mod settings;
 pub mod staging;
-pub mod state_hash;
 mod status;
 mod transaction;
 

@@ -20,7 +20,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use apply::ApplyStatus;
-use apply::state_hash::{HashKind, StateHash, StateHashes};
 use parking_lot::Mutex;
 use sqlite::Generation;
 use tokio::sync::watch;
@@ -38,6 +37,7 @@ use crate::health::placeholder::{PLACEHOLDER_REASON, is_placeholder};
 use crate::health::quarantine::Quarantine;
 use crate::health::report::{BackupReport, Fitness, HealthReport, PeerReports};
 use crate::health::rules::LocalFindings;
+use crate::health::state_hash::{HashKind, StateHash, StateHashes};
 use crate::health::unreproduced::UnreproducedCommit;
 use crate::health::verification::scan::{HashRequests, ScanResults};
 use crate::health::verification::{ProgressEstimate, VerificationStatus, Verifier};
@@ -51,6 +51,7 @@ pub(crate) mod placeholder;
 pub(crate) mod quarantine;
 pub(crate) mod report;
 pub(crate) mod rules;
+pub mod state_hash;
 pub(crate) mod unreproduced;
 pub mod verification;
 

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use apply::KnownKeys;
-use apply::state_hash::{INTACT, StateHash};
 use backup::status::AutoBackupState;
 use cluster::search_status::{DiscoverySource, DiscoveryStatus};
 use common::duration;
@@ -22,6 +21,7 @@ use store::Node;
 use store::config::Config;
 use store::environment::free_disk_bytes;
 use store::health::DatabaseHealth;
+use store::health::state_hash::{INTACT, StateHash};
 use store::health::verification::ProgressEstimate;
 use store::jobs::JobStatus;
 use store::member::{ClusterMember, Leadership, Role};

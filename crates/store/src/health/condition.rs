@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use apply::state_hash::{HashKind, INTACT, NO_CORRUPT_INDEX, StateHash};
 use protocol::Position;
 
 use crate::health::blocked::BlockedEntry;
+use crate::health::state_hash::{HashKind, INTACT, NO_CORRUPT_INDEX, StateHash};
 use crate::member::NodeId;
 
 /// The condition of each voter, or `None` if it has not responded.

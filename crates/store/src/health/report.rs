@@ -7,7 +7,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use apply::state_hash::{HashKind, StateHash};
 use prost::Message;
 use protocol::Position;
 use protocol::entry::ExtensionSet;
@@ -18,6 +17,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use crate::environment::crash_guard::RequestCrash;
 use crate::health::blocked::BlockedEntry;
 use crate::health::condition::{Condition, CopyFailure, IntegrityState, Progress, Voters};
+use crate::health::state_hash::{HashKind, StateHash};
 use crate::health::verification::{CompletedPass, PassReport};
 use crate::member::{ClusterMember, NodeId};
 

@@ -29,7 +29,6 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use apply::staging::Loads;
-use apply::state_hash::HashKind;
 use apply::{Applier, ApplierParts, DifferencePolicy, Entry, EntryBody, ReplicaDatabase};
 use bytes::Bytes;
 use net::BoxFuture;
@@ -49,6 +48,7 @@ use crate::database::Databases;
 use crate::environment::{Clock, Runner};
 use crate::error::Error;
 use crate::health::ReplicaHealth;
+use crate::health::state_hash::HashKind;
 use crate::health::verification::scan;
 use crate::node::archive::undo::{EntryLabel, ReplayedUndo, UndoObserver};
 use crate::node::backup::{self, BackupSnapshot, BackupSource, Revision};

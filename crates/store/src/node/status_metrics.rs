@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use apply::state_hash::StateHash;
 use metrics::Scrape;
 use sqlite::ReaderPool;
 
 use crate::database::Databases;
 use crate::health::DatabaseHealth;
+use crate::health::state_hash::StateHash;
 use crate::member::Role;
 use crate::node::status::{Monitor, NodeStatus};
 

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use apply::state_hash::INTACT;
 use store::Node;
 use store::config::Config;
 use store::environment::Runner;
+use store::health::state_hash::INTACT;
 
 use crate::mismatches::modify_database;
 use crate::support::{

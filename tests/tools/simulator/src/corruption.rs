@@ -12,8 +12,8 @@
 use std::ffi::OsString;
 use std::path::Path;
 
-use apply::state_hash::INTACT;
 use sqlite::GenerationStore;
+use store::health::state_hash::INTACT;
 use store::node::status::NodeStatus;
 
 use crate::world::World;

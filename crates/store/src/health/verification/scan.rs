@@ -19,7 +19,6 @@ use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::Duration;
 
-use apply::state_hash::{CORRUPT, HashKind, INTACT, NO_CORRUPT_INDEX, StateHash, StateHashes};
 use parking_lot::Mutex;
 use protocol::entry::VerifyEntry;
 use sqlite::limits::sizes::STACK_BYTES;
@@ -37,6 +36,7 @@ use crate::database::Databases;
 use crate::environment::{ClockMonitor, Runner};
 use crate::error::{Error, error_chain};
 use crate::health::corruption::KnownCorruption;
+use crate::health::state_hash::{CORRUPT, HashKind, INTACT, NO_CORRUPT_INDEX, StateHash, StateHashes};
 
 /// Where the scan of a range records its results.
 pub(crate) struct ScanResults {

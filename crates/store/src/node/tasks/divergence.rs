@@ -19,13 +19,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use apply::state_hash::{HashKind, StateHash};
 use tracing::{info, warn};
 
 use crate::database::Databases;
 use crate::health::condition::Voters;
 use crate::health::corruption::list_corrupt_pages;
 use crate::health::report::{HealthReport, PeerReports};
+use crate::health::state_hash::{HashKind, StateHash};
 use crate::health::{ReplicaHealth, describe_hash_kind, rules};
 use crate::member::NodeId;
 use crate::node::components::Components;

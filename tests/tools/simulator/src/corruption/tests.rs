@@ -3,10 +3,10 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use protocol::Position;
 use protocol::version::ClusterVersion;
 use store::health::DatabaseHealth;
+use store::health::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use store::health::verification::VerificationStatus;
 use store::node::status::NodeStatus;
 

@@ -9,9 +9,9 @@ use std::slice;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use apply::state_hash::INTACT;
 use store::Node;
 use store::health::DatabaseHealth;
+use store::health::state_hash::INTACT;
 use store::member::{Leadership, NodeId};
 use store::node::status::NodeStatus;
 use store::problems::{Problem, ProblemKind};

@@ -6,10 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use apply::state_hash::{HashKind, INTACT, StateHash};
-
 use crate::health::report::HealthReport;
 use crate::health::rules;
+use crate::health::state_hash::{HashKind, INTACT, StateHash};
 use crate::member::NodeId;
 use crate::node::tasks::divergence::hashes::HashPoint;
 

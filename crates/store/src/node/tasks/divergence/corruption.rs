@@ -10,12 +10,12 @@
 use std::time::Duration;
 
 use apply::ApplyStatus;
-use apply::state_hash::HashKind;
 use common::Backoff;
 use tokio::time::Instant;
 
 use crate::database::Databases;
 use crate::health::report::PeerReports;
+use crate::health::state_hash::HashKind;
 use crate::health::{ReplicaHealth, rules};
 use crate::member::NodeId;
 

@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use apply::state_hash::{CORRUPT, HashKind, INTACT, NO_CORRUPT_INDEX, StateHash};
-
+use crate::health::state_hash::{CORRUPT, HashKind, INTACT, NO_CORRUPT_INDEX, StateHash};
 use crate::member::NodeId;
 
 /// The result of comparing the replicas' hashes.

@@ -1,9 +1,8 @@
 //! Tests what confirms or condemns an unconfirmed database.
 
-use apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
-
 use crate::health::condition::Condition;
 use crate::health::report::HealthReport;
+use crate::health::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use crate::member::NodeId;
 use crate::node::tasks::divergence::confirmation::{Verdict, VoterReports, judge_content};
 

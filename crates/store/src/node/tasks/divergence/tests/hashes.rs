@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use apply::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
-
+use crate::health::state_hash::{CORRUPT, HashKind, INTACT, StateHash};
 use crate::member::NodeId;
 use crate::node::tasks::divergence::hashes::{HashComparison, compare_hashes};
 

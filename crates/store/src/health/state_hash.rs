@@ -1,4 +1,4 @@
-//! Keeps recent hashes of this node's database, which nodes compare to detect divergence (see the `health` module).
+//! Keeps recent hashes of this node's database, which nodes compare to detect divergence.
 //!
 //! All nodes hash at the same log indexes, which `Verify` entries determine. If two nodes report different hashes for
 //! the same index, at least one of them has diverged.
