@@ -39,7 +39,7 @@ jobs:
             ~/.npm
             ~/go/pkg/mod
             target/go-cache
-          key: packages-${{ matrix.stages }}-${{ hashFiles('tests/uv.lock', 'clients/js/package-lock.json', 'clients/go/**/go.sum', 'clients/java/pom.xml') }}
+          key: packages-${{ matrix.stages }}-${{ hashFiles('tests/uv.lock', 'clients/js/package-lock.json', 'clients/js/test/package-lock.json', 'clients/go/**/go.sum', 'clients/java/pom.xml') }}
           restore-keys: packages-${{ matrix.stages }}-
       - run: .ci/run ${{ matrix.stages }}
 

@@ -11,7 +11,9 @@ def prepare_javascript_tests():
     """Packs the npm package, and installs it for the programs in clients/js/test. Returns that directory."""
     install_debian_packages({"npm": "npm"})
     package = ROOT / "clients" / "js"
-    # Unlike `npm ci`, this keeps the locked dependencies that are already installed.
-    output("npm", "install", "--no-save", "--ignore-scripts", "--no-audit", "--no-fund", cwd=package)
-    output("npm", "run", "pretest", cwd=package)
-    return package / "test"
+    tests = package / "test"
+    for directory in (package, tests):
+        # Unlike `npm ci`, this keeps the locked dependencies that are already installed.
+        output("npm", "install", "--no-save", "--ignore-scripts", "--no-audit", "--no-fund", cwd=directory)
+    output("npm", "run", "pretest", cwd=tests)
+    return tests

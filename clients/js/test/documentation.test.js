@@ -49,6 +49,11 @@ test('the package has the version of the server and no dependencies', () => {
   assert.equal(dependencies, undefined)
 })
 
+test('packing installs only the compiler and the types that the source imports', () => {
+  const { devDependencies } = JSON.parse(readFile('clients/js/package.json'))
+  assert.deepEqual(Object.keys(devDependencies), ['@prisma/adapter-libsql', 'typescript'])
+})
+
 // Like Jest, Node.js cannot require an ES module with this flag.
 test('the package loads in CommonJS', () => {
   const program = "Object.keys({ ...require('quorlite'), ...require('quorlite/prisma') }).sort().join()"
