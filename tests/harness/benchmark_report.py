@@ -92,17 +92,22 @@ PUBLISHED_WORKLOADS = [*APPLICATION_WORKLOADS, *PGBENCH_WORKLOADS, *SERVER_WORKL
 
 # Quorlite's throughput divided by rqlite's, by the number of clients. These ratios come from a separate run with
 # --rqlited, so every document that shows them names the commit of Quorlite that was measured.
-RQLITE_RATIOS_COMMIT = "5e81ff46"
+RQLITE_RATIOS_COMMIT = "f45a9434"
 RQLITE_RATIOS = {
-    "Durable writes": {1: 1.6, 8: 2.7, 64: 3.3, 256: 3.1},
-    "Durable writes, 20 ms round trip": {8: 1.5, 64: 1.6, 256: 2.1},
+    "Durable writes": {1: 1.8, 8: 2.8, 64: 3.1, 256: 3.1},
+    "Durable writes, 20 ms round trip": {8: 1.4, 64: 1.4, 256: 1.9},
     "Bulk inserts, one node": {1: 3.3},
-    "Point reads, one node": {1: 2.0, 64: 2.2},
-    "Linearizable reads": {1: 1.4, 64: 2.4},
+    "Point reads, one node": {1: 1.7, 64: 2.2},
+    "Linearizable reads": {1: 1.3, 64: 2.4},
 }
 RQLITE_RATIOS_NOTE = (
     f"rqlite ran with `{RQLITE_READERS_FLAG}`, so that it reuses its read connections. Without that flag, it parses "
     "the schema again for most concurrent reads, which makes them far slower."
+)
+RQLITE_LARGE_STATEMENTS_NOTE = (
+    "Large statements cost more CPU time than on rqlite, mainly because Quorlite hashes every changed row to detect "
+    "replicas that differ. On one node with 400,000 rows, an `UPDATE` of the whole table took 1.7 to 2.3 times as much "
+    "CPU time in three runs, and `INSERT … SELECT` took 1.2 to 1.7 times as much."
 )
 
 
@@ -373,7 +378,8 @@ def format_rqlite_ratios():
     caption = (
         f"Quorlite's throughput divided by rqlite v10's, with 200 tables, measured on commit `{RQLITE_RATIOS_COMMIT}`:"
     )
-    return f"{caption}\n\n{format_table(header, rows)}\n\n{textwrap.fill(RQLITE_RATIOS_NOTE, 120)}"
+    notes = [textwrap.fill(note, 120) for note in (RQLITE_RATIOS_NOTE, RQLITE_LARGE_STATEMENTS_NOTE)]
+    return "\n\n".join([caption, format_table(header, rows), *notes])
 
 
 def format_environment(environment, section):
