@@ -433,7 +433,7 @@ impl RunningServer {
         info!(signal = name, "stopping");
         process::notify_systemd(ServiceState::Stopping);
         self.api.announce_stop();
-        self.node.membership().announce_shutdown();
+        self.node.handover().announce_shutdown();
         let queue = self.service.queue();
         let dropped_earlier = queue.dropped_count();
         queue.begin_drain();
@@ -458,7 +458,7 @@ impl RunningServer {
         // This node may have had no successor earlier, or may have been elected since.
         if shutdown.transfers_leadership && needs_successor(&self.node) {
             let timeout = budget.time_before_reserve().max(TRANSFER_TIMEOUT_MIN);
-            log_transfer(self.node.membership().hand_over_leadership(timeout).await);
+            log_transfer(self.node.handover().hand_over_leadership(timeout).await);
         }
         self.http_shutdown.stop();
         let requests = async {
@@ -502,8 +502,8 @@ impl RunningServer {
         let mut deadline = budget.transactions_deadline();
         // Other nodes cannot begin write transactions until this node has handed over, so that comes first.
         if config.shutdown.transfers_leadership && needs_successor(&self.node) {
-            let membership = self.node.membership();
-            let transfer = membership.hand_over_after_write_lock(deadline, budget.transfer_deadline());
+            let handover = self.node.handover();
+            let transfer = handover.hand_over_after_write_lock(deadline, budget.transfer_deadline());
             log_transfer(transfer.await);
             // Transactions that have waited for the write lock until now need time to finish.
             deadline = (Instant::now() + budget.reserve()).clamp(deadline, budget.transfer_deadline());

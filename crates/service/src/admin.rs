@@ -280,13 +280,13 @@ async fn step_down(node: &Node, request: &StepDownRequest, timeout: Duration) ->
     if !request.wait {
         let node = node.clone();
         tokio::spawn(async move {
-            if let Err(error) = node.membership().transfer_leadership(target.as_deref(), timeout).await {
+            if let Err(error) = node.handover().transfer_leadership(target.as_deref(), timeout).await {
                 info!(%error, "could not transfer leadership");
             }
         });
         return Ok(());
     }
-    match node.membership().transfer_leadership(target.as_deref(), timeout).await {
+    match node.handover().transfer_leadership(target.as_deref(), timeout).await {
         // Another node became the leader in the meantime, which is what the caller wanted.
         Err(store::Error::NotLeader { leader: Some(leader) }) if leader.id != node.peer().id => Ok(()),
         result => Ok(result?),

@@ -22,6 +22,7 @@ mod checkpoints;
 mod components;
 mod disk_space;
 pub mod extensions;
+pub mod handover;
 pub mod integrity;
 pub mod load;
 mod log_space;
@@ -62,6 +63,7 @@ use crate::node::archive::Archive;
 use crate::node::backup::BackupSource;
 use crate::node::changes::ChangeCapture;
 use crate::node::components::Components;
+use crate::node::handover::Handover;
 use crate::node::integrity::Integrity;
 use crate::node::load::{LoadChecks, Loader};
 use crate::node::log_space::LogSpace;
@@ -97,6 +99,7 @@ struct Inner {
     reader: Reader,
     transactions: Arc<Transactions>,
     membership: Membership,
+    handover: Handover,
     loader: Loader,
     archive: Archive,
     integrity: Integrity,
@@ -136,7 +139,7 @@ impl Node {
             pending_extensions.subscribe(),
             snapshot_at_start,
         ));
-        let membership = Membership::new(components, opened.identity);
+        let handover = Handover::new(components);
         let inner = Arc::new(Inner {
             transactions: Arc::new(Transactions::new(components, writer.clone(), reader.clone())),
             loader: Loader::new(
@@ -146,9 +149,10 @@ impl Node {
                 load_checks.clone(),
             ),
             archive: Archive::new(components, writer.clone()),
-            integrity: Integrity::new(components, writer.clone(), membership.clone()),
+            integrity: Integrity::new(components, writer.clone(), handover.clone()),
             change_capture: ChangeCapture::new(components, writer.clone()),
-            membership,
+            membership: Membership::new(components, opened.identity, handover.clone()),
+            handover,
             writer,
             reader,
             storage,
@@ -161,7 +165,7 @@ impl Node {
         start_proposer(components, inner.storage.log_space.clone());
         let handles = TaskHandles {
             writer: inner.writer.clone(),
-            membership: inner.membership.clone(),
+            handover: inner.handover.clone(),
             readiness: inner.monitor.readiness.clone(),
             change_capture: inner.change_capture.clone(),
             log_space: inner.storage.log_space.clone(),
@@ -244,6 +248,11 @@ impl Node {
     /// Returns the handle that reports and changes the cluster's members.
     pub fn membership(&self) -> &Membership {
         &self.inner.membership
+    }
+
+    /// Returns the handle that transfers this node's leadership.
+    pub fn handover(&self) -> &Handover {
+        &self.inner.handover
     }
 
     /// Returns the handle that imports whole databases.

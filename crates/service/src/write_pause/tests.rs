@@ -298,7 +298,7 @@ async fn former_leader_reports_that_writes_may_be_paused() {
         .await;
         leader
             .node()
-            .membership()
+            .handover()
             .transfer_leadership(Some("b"), TEST_TIMEOUT)
             .await
             .unwrap();

@@ -15,7 +15,7 @@ use crate::health::quarantine::QuarantineCause;
 use crate::health::{ReplicaHealth, rules};
 use crate::member::Leadership;
 use crate::node::components::Components;
-use crate::node::membership::Membership;
+use crate::node::handover::Handover;
 use crate::node::writer::Writer;
 use crate::problems::{ProblemKind, ProblemList};
 use crate::raft::control::KeepDatabaseCause;
@@ -30,20 +30,20 @@ pub struct Integrity {
     databases: Arc<Databases>,
     runner: Runner,
     writer: Writer,
-    membership: Membership,
+    handover: Handover,
     problems: ProblemList,
     verify_range_bytes: u64,
 }
 
 impl Integrity {
-    pub(super) fn new(components: &Components, writer: Writer, membership: Membership) -> Self {
+    pub(super) fn new(components: &Components, writer: Writer, handover: Handover) -> Self {
         Self {
             raft_node: components.consensus.node.clone(),
             health: components.health.clone(),
             databases: components.databases.clone(),
             runner: components.environment.runner,
             writer,
-            membership,
+            handover,
             problems: components.problems.clone(),
             verify_range_bytes: components.config.verify_range_bytes,
         }
@@ -116,7 +116,7 @@ impl Integrity {
         if self.raft_node.is_leader(Leadership::Active) {
             fault!(LeaderQuarantinesItself, return Ok(()));
             match self
-                .membership
+                .handover
                 .hand_over_to_up_to_date_voter(TransferReason::Resync)
                 .await
             {

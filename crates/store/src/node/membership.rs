@@ -1,7 +1,6 @@
-//! Creates a cluster, adds and removes members, and transfers leadership on request.
+//! Creates a cluster, and adds and removes members.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use net::BoxFuture;
@@ -17,8 +16,8 @@ use crate::error::{Error, MembershipError};
 use crate::member::{AddMemberOutcome, ClusterMember, CommittedPosition, Leadership, NodeId, Peer, RemovalPolicy};
 use crate::node::components::Components;
 use crate::node::extensions;
+use crate::node::handover::Handover;
 use crate::node::rejoin::RejoinPurge;
-use crate::node::write_lock::WriteLock;
 use crate::raft::control::KeepDatabaseCause;
 use crate::raft::election::Elections;
 use crate::raft::election::successor::TransferReason;
@@ -27,10 +26,7 @@ use crate::raft::membership_changes::MembershipChanges;
 use crate::raft::{RaftNode, control};
 use crate::recovery::identity::NodeIdentity;
 
-/// How long a leadership transfer waits for the holder of the write lock, unless this node is shutting down.
-const HOLDER_WAIT_MAX: Duration = Duration::from_secs(2);
-
-/// Reports and changes the cluster's members and its leader.
+/// Reports and changes the cluster's members.
 #[derive(Clone)]
 pub struct Membership {
     raft_node: Arc<RaftNode>,
@@ -39,7 +35,7 @@ pub struct Membership {
     elections: Arc<Elections>,
     log: Log,
     databases: Arc<Databases>,
-    write_lock: Arc<WriteLock>,
+    handover: Handover,
     rejoin_purge: RejoinPurge,
     random: Arc<dyn Random>,
     progress_timeout: Duration,
@@ -48,11 +44,10 @@ pub struct Membership {
     stops_when_removed: bool,
     former_member: Option<Peer>,
     former_cluster_ids: Vec<u64>,
-    is_leaving: Arc<AtomicBool>,
 }
 
 impl Membership {
-    pub(super) fn new(components: &Components, identity: NodeIdentity) -> Self {
+    pub(super) fn new(components: &Components, identity: NodeIdentity, handover: Handover) -> Self {
         Self {
             raft_node: components.consensus.node.clone(),
             changes: components.consensus.membership.clone(),
@@ -60,7 +55,7 @@ impl Membership {
             elections: components.consensus.elections.clone(),
             log: components.log.clone(),
             databases: components.databases.clone(),
-            write_lock: components.write_lock.clone(),
+            handover,
             rejoin_purge: RejoinPurge::new(components),
             random: components.environment.random.clone(),
             progress_timeout: components.config.progress_timeout(),
@@ -69,7 +64,6 @@ impl Membership {
             stops_when_removed: components.config.stops_when_removed,
             former_member: identity.former.map(Peer::from),
             former_cluster_ids: identity.former_clusters,
-            is_leaving: Arc::default(),
         }
     }
 
@@ -154,7 +148,11 @@ impl Membership {
                 return self.changes.remove_member(member.peer.id, policy).await;
             }
             self.changes.check_removal(member.peer.id, policy).await?;
-            match self.hand_over_to_up_to_date_voter(TransferReason::Removal).await {
+            match self
+                .handover
+                .hand_over_to_up_to_date_voter(TransferReason::Removal)
+                .await
+            {
                 Ok(()) => Err(self.raft_node.make_not_leader_error()),
                 Err(Error::Membership(MembershipError::NoPeer)) => {
                     Err(KeepDatabaseCause::NoSuccessor.reject(&format!("remove {name}")))
@@ -275,101 +273,5 @@ impl Membership {
     /// Returns [`Config::progress_timeout`](crate::config::Config::progress_timeout).
     pub fn progress_timeout(&self) -> Duration {
         self.progress_timeout
-    }
-
-    /// Transfers leadership to the voter named `target`, or to the best voter if `target` is `None`, and waits for that
-    /// voter to take over. The voters' priorities do not undo such a transfer. If the voter makes no progress, this node
-    /// steps down, and the other voters hold an election. The transfer first waits briefly for the transaction that
-    /// holds the write lock.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`MembershipError::UnknownNode`],
-    /// [`MembershipError::AlreadyLeader`] or
-    /// [`MembershipError::NoPeer`] if there is no valid target, and
-    /// [`MembershipError::Rejected`] if a different voter took over or the
-    /// transfer timed out.
-    pub fn transfer_leadership<'a>(
-        &'a self,
-        target: Option<&'a str>,
-        timeout: Duration,
-    ) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(self.run_planned_transfer(target, TransferReason::Manual, timeout))
-    }
-
-    /// Reports to the other nodes that this node is shutting down, so that they do not choose it as the next leader.
-    pub fn announce_shutdown(&self) {
-        self.is_leaving.store(true, Ordering::Relaxed);
-    }
-
-    /// Transfers leadership to the best voter before a shutdown. Unlike after [`Self::transfer_leadership`], a voter with
-    /// a higher priority can take over later. Gives up after `timeout` or the progress timeout, whichever is shorter.
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::transfer_leadership`].
-    pub fn hand_over_leadership(&self, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
-        let timeout = timeout.min(self.progress_timeout);
-        Box::pin(
-            self.transfers
-                .transfer_leadership(None, TransferReason::Shutdown, timeout),
-        )
-    }
-
-    /// Like [`Self::hand_over_leadership`], but first waits until `holder_deadline` for the transaction that holds the
-    /// write lock, and grants the lock to no other. Gives up at `deadline`.
-    ///
-    /// # Errors
-    ///
-    /// See [`Self::transfer_leadership`]. Without a successor, this fails before it delays any transaction.
-    pub fn hand_over_after_write_lock(
-        &self,
-        holder_deadline: Instant,
-        deadline: Instant,
-    ) -> BoxFuture<'_, Result<(), Error>> {
-        Box::pin(async move {
-            self.transfers
-                .wait_for_successor(None, TransferReason::Shutdown, deadline)
-                .await?;
-            let transfer = async {
-                let remaining = deadline.saturating_duration_since(Instant::now());
-                self.hand_over_leadership(remaining).await
-            };
-            self.write_lock.pause_during(holder_deadline, transfer).await
-        })
-    }
-
-    /// Returns whether [`Self::announce_shutdown`] has been called.
-    pub(super) fn is_leaving(&self) -> bool {
-        self.is_leaving.load(Ordering::Relaxed)
-    }
-
-    /// Transfers leadership so that this node can give up its database. Keeps serving until a voter is up to date.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`MembershipError::NoPeer`] once no voter that could take over makes progress.
-    pub(super) async fn hand_over_to_up_to_date_voter(&self, reason: TransferReason) -> Result<(), Error> {
-        self.transfers.wait_for_up_to_date_voter(reason).await?;
-        self.run_planned_transfer(None, reason, self.progress_timeout).await
-    }
-
-    /// Transfers leadership between two transactions. The write lock is paused only once a successor is ready, so that a
-    /// lagging or missing successor does not delay any transaction.
-    pub(super) async fn run_planned_transfer(
-        &self,
-        target: Option<&str>,
-        reason: TransferReason,
-        timeout: Duration,
-    ) -> Result<(), Error> {
-        let started_at = Instant::now();
-        self.transfers
-            .wait_for_successor(target, reason, started_at + timeout)
-            .await?;
-        let remaining = timeout.saturating_sub(started_at.elapsed());
-        let transfer = self.transfers.transfer_leadership(target, reason, remaining);
-        self.write_lock
-            .pause_during(Instant::now() + HOLDER_WAIT_MAX, transfer)
-            .await
     }
 }

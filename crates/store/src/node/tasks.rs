@@ -25,8 +25,8 @@ use crate::events::{Event, EventKind};
 use crate::member::Leadership;
 use crate::node::changes::ChangeCapture;
 use crate::node::components::Components;
+use crate::node::handover::Handover;
 use crate::node::log_space::LogSpace;
-use crate::node::membership::Membership;
 use crate::node::readiness::Readiness;
 use crate::node::tasks::change_capture::CaptureMonitor;
 use crate::node::tasks::clocks::SkewMonitor;
@@ -73,7 +73,7 @@ mod write_limits;
 /// What the tasks share with the node's handles.
 pub(super) struct TaskHandles {
     pub writer: Writer,
-    pub membership: Membership,
+    pub handover: Handover,
     pub readiness: Readiness,
     pub change_capture: ChangeCapture,
     pub log_space: Arc<LogSpace>,
@@ -94,7 +94,7 @@ pub(super) async fn start(components: &Components, handles: TaskHandles) {
     let maintenance = Maintenance::new(
         components,
         writer.clone(),
-        handles.membership,
+        handles.handover,
         handles.readiness,
         handles.log_space,
     );

@@ -107,7 +107,7 @@ async fn leader_is_kept_when_the_network_and_the_disks_suddenly_become_slow() {
     assert!(leader.is_leader(Leadership::Active) && leader.status().term == term);
     assert_eq!(leader.monitor().list_problems(), []);
     leader
-        .membership()
+        .handover()
         .transfer_leadership(Some(&follower.peer().name), 10 * SECOND)
         .await
         .unwrap();
@@ -243,7 +243,7 @@ async fn transfer_to_a_lagging_voter_does_not_block_writes() {
     cluster.network.conditions.lock().hung_disks = [(name.clone(), hung_until)].into();
     execute_ok(&leader, &["CREATE TABLE t(id INTEGER PRIMARY KEY)"]).await;
     let error = leader
-        .membership()
+        .handover()
         .transfer_leadership(Some(&name), 5 * SECOND)
         .await
         .unwrap_err();

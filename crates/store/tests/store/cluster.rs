@@ -171,12 +171,12 @@ async fn leadership_is_transferred_on_request() {
     // Wait until every follower has responded to the new leader.
     cluster.assert_converged(leader.applied()).await;
     assert!(matches!(
-        leader.membership().transfer_leadership(Some("zz"), TIMEOUT).await,
+        leader.handover().transfer_leadership(Some("zz"), TIMEOUT).await,
         Err(Error::Membership(MembershipError::UnknownNode))
     ));
     assert!(matches!(
         leader
-            .membership()
+            .handover()
             .transfer_leadership(Some(&leader.peer().name), TIMEOUT)
             .await,
         Err(Error::Membership(MembershipError::AlreadyLeader))
@@ -191,7 +191,7 @@ async fn leadership_is_transferred_on_request() {
         single
             .leader()
             .await
-            .membership()
+            .handover()
             .transfer_leadership(None, TIMEOUT)
             .await,
         Err(Error::Membership(MembershipError::NoPeer))

@@ -74,7 +74,7 @@ async fn unreadable_database_is_preserved_and_node_resyncs() {
     // The resynced node is a regular voter again.
     assert_eq!(node.membership().members().len(), 3);
     leader
-        .membership()
+        .handover()
         .transfer_leadership(Some(&stopped.name), TIMEOUT)
         .await
         .ok();

@@ -133,7 +133,7 @@ async fn cluster_member_that_lost_its_vote_fails_to_start() {
     copy_dir(&config.dir.join("log"), &config.dir.join("old-log"));
     let restarted = reopen_with_runner(Runner::Inline, config.clone(), &cluster.network).await;
     leader
-        .membership()
+        .handover()
         .transfer_leadership(None, TIMEOUT)
         .await
         .expect("leadership transferred");

@@ -60,7 +60,7 @@ async fn follower_waits_for_disk_space_across_restart() {
     let (mut cluster, disk) = form_cluster_with_small_disk(&["a", "b", "c"], "c").await;
     let follower = cluster.nodes[2].clone();
     while cluster.leader().await.peer().name == "c" {
-        follower.membership().transfer_leadership(None, TIMEOUT).await.ok();
+        follower.handover().transfer_leadership(None, TIMEOUT).await.ok();
     }
     let leader = cluster.leader().await;
     execute_ok(&leader, &["CREATE TABLE t(v)"]).await;
@@ -87,7 +87,7 @@ async fn recovery_discards_a_committed_entry_that_cannot_be_applied() {
     let (mut cluster, _disk) = form_cluster_with_small_disk(&["a", "b", "c"], "c").await;
     let survivor = cluster.nodes[2].clone();
     while cluster.leader().await.peer().name == "c" {
-        survivor.membership().transfer_leadership(None, TIMEOUT).await.ok();
+        survivor.handover().transfer_leadership(None, TIMEOUT).await.ok();
     }
     let leader = cluster.leader().await;
     let kept = execute_ok(&leader, &["CREATE TABLE t(id)", "INSERT INTO t VALUES(1)"]).await;

@@ -48,7 +48,7 @@ async fn elect_leader(cluster: &Cluster, elect_node_c: bool) -> Node {
         }
         // The transfer can time out on a busy machine. The loop retries it.
         leader
-            .membership()
+            .handover()
             .transfer_leadership(elect_node_c.then_some("c"), TIMEOUT)
             .await
             .ok();

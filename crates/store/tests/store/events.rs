@@ -37,12 +37,12 @@ async fn wait_for_event(node: &Node, kind: &str, text: &str) {
 async fn every_voter_knows_the_reason_for_an_election() {
     let (mut cluster, [a, b, c]) = form_cluster().await;
     wait_for_event(&a, "election", "a was elected leader in term 1 / no leader was known").await;
-    a.membership().transfer_leadership(Some("b"), TIMEOUT).await.unwrap();
+    a.handover().transfer_leadership(Some("b"), TIMEOUT).await.unwrap();
     for node in [&a, &b, &c] {
         let text = "b was elected leader in term 2 / a transferred leadership because an operator requested it";
         wait_for_event(node, "election", text).await;
     }
-    b.membership().hand_over_leadership(TIMEOUT).await.unwrap();
+    b.handover().hand_over_leadership(TIMEOUT).await.unwrap();
     for node in [&a, &b, &c] {
         let text = "term 3 / b transferred leadership because b is shutting down";
         wait_for_event(node, "election", text).await;

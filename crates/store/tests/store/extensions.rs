@@ -22,7 +22,7 @@ async fn extensions_are_enabled_after_rolling_restart() {
         );
         if leader.peer().name == name {
             leader
-                .membership()
+                .handover()
                 .transfer_leadership(None, TIMEOUT)
                 .await
                 .expect("leadership transferred");

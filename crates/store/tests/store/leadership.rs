@@ -123,7 +123,7 @@ async fn leader_with_full_disk_gives_way() {
     cluster = restart_with(cluster, "c", |config| config.disk_watermark = u64::MAX).await;
     let full = cluster.nodes.last().unwrap();
     cluster.nodes[0]
-        .membership()
+        .handover()
         .transfer_leadership(Some("c"), TIMEOUT)
         .await
         .unwrap();
@@ -183,25 +183,17 @@ async fn priority_takes_effect_after_a_minute_but_never_undoes_a_manual_transfer
     assert_eq!(leader_name(&cluster).await, "c");
 
     cluster.nodes[2]
-        .membership()
+        .handover()
         .transfer_leadership(Some("b"), TIMEOUT)
         .await
         .unwrap();
     sleep(70 * SECOND).await;
     assert_eq!(leader_name(&cluster).await, "b");
 
-    cluster.nodes[1]
-        .membership()
-        .hand_over_leadership(TIMEOUT)
-        .await
-        .unwrap();
+    cluster.nodes[1].handover().hand_over_leadership(TIMEOUT).await.unwrap();
     assert_eq!(leader_name(&cluster).await, "c");
-    cluster.nodes[2].membership().announce_shutdown();
-    cluster.nodes[2]
-        .membership()
-        .hand_over_leadership(TIMEOUT)
-        .await
-        .unwrap();
+    cluster.nodes[2].handover().announce_shutdown();
+    cluster.nodes[2].handover().hand_over_leadership(TIMEOUT).await.unwrap();
     sleep(70 * SECOND).await;
     assert_ne!(leader_name(&cluster).await, "c");
 }
@@ -228,7 +220,7 @@ async fn form_cluster_with_lagging_leader() -> Cluster {
     delay_apply(&cluster, &["b"], 60 * SECOND);
     execute_ok(&cluster.nodes[0], &["INSERT INTO t VALUES(1, 0)"]).await;
     cluster.nodes[0]
-        .membership()
+        .handover()
         .transfer_leadership(Some("b"), 5 * SECOND)
         .await
         .unwrap();
@@ -273,7 +265,7 @@ async fn only_the_removal_of_a_voter_needs_a_current_leader() {
     };
     leader.membership().add_member(replica, false).await.unwrap();
     remove_member_ok(leader, "r").await;
-    leader.membership().transfer_leadership(None, 5 * SECOND).await.unwrap();
+    leader.handover().transfer_leadership(None, 5 * SECOND).await.unwrap();
     execute_ok(&cluster.leader().await, &["INSERT INTO t VALUES(2, 0)"]).await;
     assert!(started.elapsed() < 5 * SECOND, "{:?}", started.elapsed());
 }
@@ -284,11 +276,7 @@ async fn necessary_transfer_prefers_a_voter_that_has_applied_its_log() {
     sleep(5 * SECOND).await;
     delay_apply(&cluster, &["c"], 60 * SECOND);
     execute_ok(&cluster.nodes[0], &["INSERT INTO t VALUES(1, 0)"]).await;
-    cluster.nodes[0]
-        .membership()
-        .hand_over_leadership(TIMEOUT)
-        .await
-        .unwrap();
+    cluster.nodes[0].handover().hand_over_leadership(TIMEOUT).await.unwrap();
     assert_eq!(leader_name(&cluster).await, "b");
 }
 
@@ -444,11 +432,7 @@ async fn short_shutdown_hands_over_even_if_no_voter_is_up_to_date() {
     sleep(SECOND).await;
     delay_apply(&cluster, &["b", "c"], 60 * SECOND);
     execute_ok(&cluster.nodes[0], &["INSERT INTO t VALUES(1, 0)"]).await;
-    cluster.nodes[0]
-        .membership()
-        .hand_over_leadership(SECOND)
-        .await
-        .unwrap();
+    cluster.nodes[0].handover().hand_over_leadership(SECOND).await.unwrap();
     assert!(!cluster.nodes[0].is_leader(Leadership::Elected));
 }
 

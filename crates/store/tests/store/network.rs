@@ -25,7 +25,7 @@ async fn heartbeats_work_when_connect_time_exceeds_heartbeat_interval() {
     // The transfer fails unless a connection is established within an election timeout. Ignore the result, because a
     // regular election picks a leader if the transfer fails.
     let _ = leader
-        .membership()
+        .handover()
         .transfer_leadership(Some(&follower.peer().name), TIMEOUT)
         .await;
     let leader = cluster.leader().await;

@@ -212,7 +212,7 @@ async fn leader_logs_no_value_from_a_corrupt_page() {
             cluster
                 .leader()
                 .await
-                .membership()
+                .handover()
                 .transfer_leadership(Some("a"), TIMEOUT)
                 .await
                 .ok();

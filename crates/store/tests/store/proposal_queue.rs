@@ -126,7 +126,7 @@ async fn running_write_is_rejected_when_leadership_moves() {
     let (cluster, leader) = form_cluster_with_table(&["a", "b", "c"]).await;
     let (endless, _) = start_endless_write(&leader).await;
     leader
-        .membership()
+        .handover()
         .transfer_leadership(None, TIMEOUT)
         .await
         .expect("transferred");
@@ -333,7 +333,7 @@ async fn form_cluster_with_low_memory_node_c(is_c_leader: bool) -> (Cluster, Nod
             return (cluster, leader);
         }
         // The transfer can time out on a busy machine. The loop retries it.
-        leader.membership().transfer_leadership(None, TIMEOUT).await.ok();
+        leader.handover().transfer_leadership(None, TIMEOUT).await.ok();
     }
 }
 
@@ -410,7 +410,7 @@ async fn form_cluster_with_small_follower() -> (Cluster, Node) {
             return (cluster, leader);
         }
         // The transfer can time out on a busy machine. The loop retries it.
-        leader.membership().transfer_leadership(Some("a"), TIMEOUT).await.ok();
+        leader.handover().transfer_leadership(Some("a"), TIMEOUT).await.ok();
     }
 }
 

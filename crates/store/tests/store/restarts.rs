@@ -208,7 +208,7 @@ async fn leadership_transfer_under_load_loses_no_acknowledged_writes() {
             .collect();
         wait_for_more_entries(&leader, 100).await;
         leader
-            .membership()
+            .handover()
             .transfer_leadership(None, TIMEOUT)
             .await
             .expect("leadership transferred");

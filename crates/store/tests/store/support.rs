@@ -435,7 +435,7 @@ pub async fn transfer_leadership_ok(leader: &Node, successor: &Node) {
     .await;
     let transferred = retry_while_peers_are_slow(|| {
         leader
-            .membership()
+            .handover()
             .transfer_leadership(Some(&successor.peer().name), TIMEOUT)
     });
     transferred.await.expect("leadership transferred");

@@ -240,7 +240,7 @@ async fn join_and_run_while_member(world: &World, name: &str, node: &Node, front
             // Transfer leadership away, because the simulated operator only contacts leaders on the regular machines.
             let _ = timeout(
                 STEP_TIMEOUT,
-                node.membership().transfer_leadership(None, Duration::from_secs(5)),
+                node.handover().transfer_leadership(None, Duration::from_secs(5)),
             )
             .await;
         }

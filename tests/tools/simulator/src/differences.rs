@@ -310,8 +310,8 @@ async fn remove_holder(world: &World, holder: MachineId, successor: &Machine, rn
     let machine = &world.machines[holder];
     let Some(running) = machine.running() else { return };
     if rng.one_in(2) {
-        let membership = running.node.membership();
-        let transfer = membership.transfer_leadership(Some(&successor.name), REQUEST_TIMEOUT);
+        let handover = running.node.handover();
+        let transfer = handover.transfer_leadership(Some(&successor.name), REQUEST_TIMEOUT);
         // If the transfer fails, the holder receives the request itself.
         await_response(world, holder, &running, timeout(REQUEST_TIMEOUT, transfer)).await;
     }

@@ -203,7 +203,7 @@ impl Nemesis {
                 // Ignore a failed transfer. A node that is the only voter or is partitioned must still shut down.
                 let _ = tokio::time::timeout(
                     OPERATION_TIMEOUT,
-                    node.membership().transfer_leadership(None, OPERATION_TIMEOUT),
+                    node.handover().transfer_leadership(None, OPERATION_TIMEOUT),
                 )
                 .await;
             }
@@ -615,7 +615,7 @@ impl Nemesis {
         let target = target.map(|target| self.world.machines[target].name.clone());
         let transfer = running
             .node
-            .membership()
+            .handover()
             .transfer_leadership(target.as_deref(), OPERATION_TIMEOUT);
         if let Ok(result) = tokio::time::timeout(OPERATION_TIMEOUT, transfer).await {
             let summary = result.map_or_else(|error| error.to_string(), |()| "done".to_owned());

@@ -52,7 +52,7 @@ pub async fn transfer_to_slow_follower(world: &World, rng: &mut SeededRng) -> Op
         let reply = old.node.writer().write(write, REQUEST_TIMEOUT).await.ok()?;
         let name = &world.machines[machine].name;
         old.node
-            .membership()
+            .handover()
             .transfer_leadership(Some(name), REQUEST_TIMEOUT)
             .await
             .ok()?;

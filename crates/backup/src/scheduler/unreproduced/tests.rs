@@ -333,11 +333,7 @@ async fn deferred_backup_survives_a_rolling_restart() {
         sleep(Duration::from_secs(5)).await;
         let leader = cluster.leader().await;
         if leader.peer().name == name {
-            leader
-                .membership()
-                .transfer_leadership(None, TEST_TIMEOUT)
-                .await
-                .unwrap();
+            leader.handover().transfer_leadership(None, TEST_TIMEOUT).await.unwrap();
         }
         cluster.stop(name).await;
         cluster.nodes.start(name).await;

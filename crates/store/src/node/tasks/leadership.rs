@@ -36,7 +36,7 @@ use crate::health::rules::{self, Defect};
 use crate::member::{Leadership, NodeId};
 use crate::node::components::Components;
 use crate::node::disk_space::DiskSpace;
-use crate::node::membership::Membership;
+use crate::node::handover::Handover;
 use crate::node::tasks::leadership::override_rule::OverrideRule;
 use crate::node::tasks::leadership::write_gate::WriteGate;
 use crate::node::tasks::progress::LocalCondition;
@@ -101,7 +101,7 @@ pub(super) struct LeadershipRule {
     health: Arc<ReplicaHealth>,
     disk_space: Arc<DiskSpace>,
     writer: Writer,
-    membership: Membership,
+    handover: Handover,
     priority: i64,
     write_gate: WriteGate,
     override_rule: OverrideRule,
@@ -124,7 +124,7 @@ pub(super) struct LeadershipRule {
 }
 
 impl LeadershipRule {
-    pub(super) fn new(components: &Components, writer: Writer, membership: Membership) -> Self {
+    pub(super) fn new(components: &Components, writer: Writer, handover: Handover) -> Self {
         Self {
             raft_node: components.consensus.node.clone(),
             elections: components.consensus.elections.clone(),
@@ -133,7 +133,7 @@ impl LeadershipRule {
             health: components.health.clone(),
             disk_space: components.disk_space.clone(),
             writer,
-            membership,
+            handover,
             priority: components.config.leader_priority,
             write_gate: WriteGate::new(components),
             override_rule: OverrideRule::new(components),
@@ -169,7 +169,7 @@ impl LeadershipRule {
         let is_healthy = problem.is_none()
             && !condition.is_fsync_slow
             && self.on_probation_since.is_none()
-            && !self.membership.is_leaving();
+            && !self.handover.is_leaving();
         let has_responded = |id| id == raft_node.id().0 || peers.fitness(NodeId(id)).is_some();
         let reaches_quorum = status.membership.is_quorum(has_responded);
         // Taking over by priority must not cut off the clients of even one voter.
@@ -253,7 +253,7 @@ impl LeadershipRule {
             self.raft_node.clone(),
             self.transfers.clone(),
             self.writer.clone(),
-            self.membership.clone(),
+            self.handover.clone(),
             reason,
         ))
     }
@@ -328,18 +328,18 @@ async fn give_way(
     raft_node: Arc<RaftNode>,
     transfers: Arc<LeadershipTransfers>,
     writer: Writer,
-    membership: Membership,
+    handover: Handover,
     reason: TransferReason,
 ) {
-    let timeout = membership.progress_timeout();
+    let timeout = raft_node.timeouts.stall;
     let transfer = async {
         if reason.kind() == TransferKind::Optional {
             // The successor must then fsync and apply this entry. On an idle cluster, a disk that hangs is otherwise
             // indistinguishable from a healthy one.
             writer.propose(Command::new(None), timeout).await?;
-            membership.run_planned_transfer(None, reason, timeout).await
+            handover.run_planned_transfer(None, reason, timeout).await
         } else if reason.gives_up_database() {
-            membership.hand_over_to_up_to_date_voter(reason).await
+            handover.hand_over_to_up_to_date_voter(reason).await
         } else {
             warn!(reason = reason.describe(), "giving up leadership");
             transfers.transfer_leadership(None, reason, timeout).await

@@ -24,8 +24,8 @@ use crate::health::ReplicaHealth;
 use crate::member::Peer;
 use crate::node::checkpoints::Checkpoints;
 use crate::node::components::Components;
+use crate::node::handover::Handover;
 use crate::node::log_space::LogSpace;
-use crate::node::membership::Membership;
 use crate::node::readiness::Readiness;
 use crate::node::snapshots::Snapshots;
 use crate::node::tasks::change_capture::ChangeExpiry;
@@ -119,7 +119,7 @@ impl Maintenance {
     pub(super) fn new(
         components: &Components,
         writer: Writer,
-        membership: Membership,
+        handover: Handover,
         readiness: Readiness,
         log_space: Arc<LogSpace>,
     ) -> Self {
@@ -137,7 +137,7 @@ impl Maintenance {
             leader_monitor: LeaderMonitor::new(components),
             downtimes: Downtimes::new(now),
             progress: ProgressMonitor::new(components),
-            leadership: LeadershipRule::new(components, writer, membership),
+            leadership: LeadershipRule::new(components, writer, handover),
             event_observer: EventObserver::new(components),
             compaction: Compaction {
                 health: components.health.clone(),

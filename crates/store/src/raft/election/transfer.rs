@@ -95,7 +95,7 @@ impl LeadershipTransfers {
     }
 
     /// Transfers leadership to the voter named `target`, or else to the best
-    /// [successor](crate::raft::election::successor). See [`crate::node::membership::Membership::transfer_leadership`].
+    /// [successor](crate::raft::election::successor). See [`crate::node::handover::Handover::transfer_leadership`].
     pub(crate) async fn transfer_leadership(
         &self,
         target: Option<&str>,
