@@ -20,7 +20,7 @@ use service::message::RemoveNodeRequest;
 use service::peers::{NodeDescription, PeerError, Standing};
 use service::{Caller, Service};
 use store::Node;
-use store::member::{AddMemberOutcome, NodeId, Peer};
+use store::member::{AddMemberOutcome, MemberKind, NodeId, Peer};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
@@ -361,11 +361,12 @@ pub async fn handle_join_request(node: &Node, client: &PeerClient, join: JoinReq
     if let Err(outcome) = check_replaced_members(node, client, &peer, former).await {
         return outcome;
     }
-    match node
-        .membership()
-        .add_returning_member(peer.clone(), join.voter, former)
-        .await
-    {
+    let kind = if join.voter {
+        MemberKind::Voter
+    } else {
+        MemberKind::ReadReplica
+    };
+    match node.membership().add_returning_member(peer.clone(), kind, former).await {
         Ok(joined) => {
             let replaced = joined == AddMemberOutcome::Replaced;
             info!(node = %peer, voter = join.voter, replaced, "node joined");

@@ -22,7 +22,7 @@ use service::testing::{TEST_TIMEOUT, open_node, start_service};
 use service::{Caller, Error, ResponseBody, Served, Service, SqlRequest};
 use store::Node;
 use store::environment::Random;
-use store::member::{NodeId, Peer};
+use store::member::{MemberKind, NodeId, Peer};
 use tempfile::TempDir;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
@@ -274,7 +274,7 @@ async fn start_cluster(followers: usize) -> (TestNode, Vec<TestNode>) {
         leader
             .node
             .membership()
-            .add_member(other.peer().clone(), true)
+            .add_member(other.peer().clone(), MemberKind::Voter)
             .await
             .unwrap();
         wait_until(|| other.node.leader().is_some() && other.node.is_ready()).await;

@@ -39,6 +39,15 @@ impl fmt::Display for Peer {
     }
 }
 
+/// Whether a member is configured to vote.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemberKind {
+    /// Includes a voter that is still joining.
+    Voter,
+    /// A member that never votes.
+    ReadReplica,
+}
+
 /// A peer and its role in the membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterMember {

@@ -8,7 +8,7 @@ use common::responses::cluster::WriteMode;
 use memory::Share;
 use protocol::entry::LoadFormat;
 use protocol::request::{Statement, WriteReply};
-use store::member::RemovalPolicy;
+use store::member::{MemberKind, RemovalPolicy};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::queue::QueueResult;
@@ -105,7 +105,7 @@ async fn pause_waits_for_a_lagging_follower_and_a_new_node_receives_a_snapshot()
     let leader = cluster.service("a").node().clone();
     leader
         .membership()
-        .add_member(joiner.peer().clone(), true)
+        .add_member(joiner.peer().clone(), MemberKind::Voter)
         .await
         .unwrap();
     joiner.wait_ready(TEST_TIMEOUT).await.unwrap();

@@ -32,7 +32,7 @@ use protocol::fault;
 
 use crate::health::blocked::BlockedEntry;
 use crate::health::condition::{Condition, CopyFailure, IntegrityState, Progress, Voters};
-use crate::member::NodeId;
+use crate::member::{MemberKind, NodeId};
 
 #[cfg(test)]
 mod tests;
@@ -218,14 +218,6 @@ pub(crate) fn needs_blocked_voter(voters: &Voters) -> bool {
 }
 
 // Quarantine and removal
-
-/// Whether a node can be the only holder of a result that the cluster needs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum MemberKind {
-    /// Includes a voter that is still joining.
-    Voter,
-    ReadReplica,
-}
 
 /// Returns whether `voter` may be removed or resynced. All conditions in `voters` must be from the latest leadership that
 /// the caller knows.

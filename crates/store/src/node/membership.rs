@@ -13,7 +13,9 @@ use crate::config::ReapTimeouts;
 use crate::database::Databases;
 use crate::environment::Random;
 use crate::error::{Error, MembershipError};
-use crate::member::{AddMemberOutcome, ClusterMember, CommittedPosition, Leadership, NodeId, Peer, RemovalPolicy};
+use crate::member::{
+    AddMemberOutcome, ClusterMember, CommittedPosition, Leadership, MemberKind, NodeId, Peer, RemovalPolicy,
+};
 use crate::node::components::Components;
 use crate::node::extensions;
 use crate::node::handover::Handover;
@@ -102,15 +104,15 @@ impl Membership {
         log.last.or(log.purged).is_some()
     }
 
-    /// Adds a node as a learner (leader only). If `voter` is true, the node is later promoted in the background. A member
-    /// with the same name or address is removed first.
+    /// Adds a node as a learner (leader only). A voter is later promoted in the background. A member with the same name or
+    /// address is removed first.
     ///
     /// # Errors
     ///
     /// Returns [`Error::Overloaded`] if the running write does not end within [`Self::progress_timeout`]. The caller
     /// should then repeat the request. See [`Self::remove_member`] for the errors of a removal.
-    pub fn add_member(&self, peer: Peer, voter: bool) -> BoxFuture<'_, Result<AddMemberOutcome, Error>> {
-        self.add_returning_member(peer, voter, None)
+    pub fn add_member(&self, peer: Peer, kind: MemberKind) -> BoxFuture<'_, Result<AddMemberOutcome, Error>> {
+        self.add_returning_member(peer, kind, None)
     }
 
     /// Like [`Self::add_member`], but also replaces the `former` member, whose data directory the node has taken over at
@@ -119,10 +121,10 @@ impl Membership {
     pub fn add_returning_member(
         &self,
         peer: Peer,
-        voter: bool,
+        kind: MemberKind,
         former: Option<NodeId>,
     ) -> BoxFuture<'_, Result<AddMemberOutcome, Error>> {
-        Box::pin(self.changes.add_member(peer, voter, former))
+        Box::pin(self.changes.add_member(peer, kind, former))
     }
 
     /// Removes a node by name (leader only). Removing an unknown node succeeds. The removal of a node that does not

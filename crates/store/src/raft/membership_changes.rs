@@ -33,7 +33,7 @@ use crate::error::{Error, MembershipError};
 use crate::executor::Executor;
 use crate::health::blocked::BlockedEntry;
 use crate::health::rules;
-use crate::member::{AddMemberOutcome, ClusterMember, Leadership, NodeId, Peer, RemovalPolicy};
+use crate::member::{AddMemberOutcome, ClusterMember, Leadership, MemberKind, NodeId, Peer, RemovalPolicy};
 use crate::raft::control;
 use crate::raft::errors::{convert_initialize_error, convert_write_error};
 use crate::raft::membership::{cluster_id, is_openraft_leader, match_index, peer};
@@ -102,9 +102,10 @@ impl MembershipChanges {
     pub(crate) async fn add_member(
         &self,
         peer: Peer,
-        voter: bool,
+        kind: MemberKind,
         former: Option<NodeId>,
     ) -> Result<AddMemberOutcome, Error> {
+        let voter = kind == MemberKind::Voter;
         self.rule_out_removal(peer.id.0).await?;
         let metrics = self.leader_metrics()?;
         let membership = metrics.membership_config.membership().clone();
@@ -127,7 +128,7 @@ impl MembershipChanges {
         }
         let conflicting = find_conflicting_members(&membership, &peer, former);
         let prepare = async {
-            self.wait_for_possible_override(voter).await?;
+            self.wait_for_possible_override(kind).await?;
             // The lock also serializes joins.
             let executing = self.node.execution_lock.lock().await;
             let latest = self.leader_metrics()?.membership_config;
@@ -166,9 +167,9 @@ impl MembershipChanges {
         })
     }
 
-    /// Delays the join of a `voter` until a sole voter has applied its log. Otherwise a node that has just been recovered
+    /// Delays the join of a voter until a sole voter has applied its log. Otherwise a node that has just been recovered
     /// would no longer be the sole voter when it reaches the entry that it must override.
-    async fn wait_for_possible_override(&self, voter: bool) -> Result<(), Error> {
+    async fn wait_for_possible_override(&self, kind: MemberKind) -> Result<(), Error> {
         let wait = &self.node.state.apply_wait;
         let may_override_soon = || {
             // The new voter may be able to take over from a leader that has paused for another reason.
@@ -176,7 +177,7 @@ impl MembershipChanges {
                 wait.reason().is_none() || wait.blocked_entry().is_some_and(BlockedEntry::has_different_result);
             can_advance && self.node.membership().count_voters_including_joining() == 1
         };
-        while voter && !self.node.is_leader(Leadership::Current) && may_override_soon() {
+        while kind == MemberKind::Voter && !self.node.is_leader(Leadership::Current) && may_override_soon() {
             self.node.require_leadership(Leadership::Active)?;
             tokio::time::sleep(POLL_INTERVAL).await;
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use protocol::request::ReadLevel;
 use store::environment::Runner;
-use store::member::{Leadership, Role};
+use store::member::{Leadership, MemberKind, Role};
 use store::node::ReadRequest;
 use store::{Error, Node};
 use tempfile::TempDir;
@@ -35,7 +35,7 @@ pub async fn add_replica(cluster: &Cluster, leader: &Node) -> (Node, TempDir) {
     let replica = replica.await.unwrap();
     leader
         .membership()
-        .add_member(replica.peer().clone(), false)
+        .add_member(replica.peer().clone(), MemberKind::ReadReplica)
         .await
         .unwrap();
     replica.wait_ready(TIMEOUT).await.unwrap();

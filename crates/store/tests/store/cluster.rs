@@ -3,7 +3,7 @@
 use protocol::request::ReadLevel;
 use store::Error;
 use store::error::MembershipError;
-use store::member::{AddMemberOutcome, Leadership, RemovalPolicy};
+use store::member::{AddMemberOutcome, Leadership, MemberKind, RemovalPolicy};
 
 use crate::support::{
     Cluster, TIMEOUT, config, execute, execute_ok, installed_snapshots, open, query, remove_member_ok, reopen,
@@ -71,7 +71,7 @@ async fn new_node_joins_as_learner_and_is_promoted() {
     assert_eq!(
         leader
             .membership()
-            .add_member(node.peer().clone(), true)
+            .add_member(node.peer().clone(), MemberKind::Voter)
             .await
             .expect("added"),
         AddMemberOutcome::Added
@@ -79,7 +79,7 @@ async fn new_node_joins_as_learner_and_is_promoted() {
     assert_eq!(
         leader
             .membership()
-            .add_member(node.peer().clone(), true)
+            .add_member(node.peer().clone(), MemberKind::Voter)
             .await
             .expect("a member"),
         AddMemberOutcome::Unchanged
@@ -109,7 +109,7 @@ async fn read_replica_does_not_vote_and_serves_auto_reads_locally() {
         .expect("a new node");
     leader
         .membership()
-        .add_member(replica.peer().clone(), false)
+        .add_member(replica.peer().clone(), MemberKind::ReadReplica)
         .await
         .expect("added");
     let index = execute_ok(

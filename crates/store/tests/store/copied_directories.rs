@@ -4,7 +4,7 @@
 use store::Error;
 use store::config::Config;
 use store::error::MembershipError;
-use store::member::{AddMemberOutcome, Peer};
+use store::member::{AddMemberOutcome, MemberKind, Peer};
 use tempfile::TempDir;
 
 use crate::crashes::copy_dir;
@@ -42,7 +42,7 @@ async fn copy_at_another_address_gets_a_new_id_and_keeps_the_data() {
         address: copied_node.peer().address.clone(),
         ..original.peer().clone()
     };
-    let rejected = leader.membership().add_member(moved, true).await;
+    let rejected = leader.membership().add_member(moved, MemberKind::Voter).await;
     assert!(
         matches!(&rejected, Err(Error::Membership(MembershipError::Rejected(message))) if message.contains("copy")),
         "{rejected:?}"
@@ -51,7 +51,7 @@ async fn copy_at_another_address_gets_a_new_id_and_keeps_the_data() {
     assert_eq!(
         leader
             .membership()
-            .add_member(copied_node.peer().clone(), true)
+            .add_member(copied_node.peer().clone(), MemberKind::Voter)
             .await
             .expect("added"),
         AddMemberOutcome::Replaced
@@ -99,7 +99,7 @@ async fn single_node_can_change_address_unless_original_is_running() {
     let joiner = open(config(dir.path(), "b", true), network).await.expect("a new node");
     moved
         .membership()
-        .add_member(joiner.peer().clone(), true)
+        .add_member(joiner.peer().clone(), MemberKind::Voter)
         .await
         .expect("added");
     let index = execute_ok(&moved, &["INSERT INTO t VALUES(1)"]).await.index;

@@ -9,6 +9,7 @@ use protocol::request::ReadLevel;
 use store::config::Config;
 use store::environment::Runner;
 use store::error::DataDirError;
+use store::member::MemberKind;
 use store::{Error, Node};
 
 use crate::load::boot_from_file;
@@ -340,7 +341,10 @@ async fn node_resyncs_if_log_cannot_rebuild_the_database() {
         let mut config = config(dir.path(), name, true);
         configure_frequent_consistency_checks(&mut config);
         let joiner = open(config, &cluster.network).await.unwrap();
-        node.membership().add_member(joiner.peer().clone(), true).await.unwrap();
+        node.membership()
+            .add_member(joiner.peer().clone(), MemberKind::Voter)
+            .await
+            .unwrap();
         cluster.nodes.push(joiner);
         cluster.dirs.push(dir);
     }

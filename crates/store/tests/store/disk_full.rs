@@ -10,7 +10,7 @@ use sqlite::storage::disk;
 use sqlite::storage::disk::{FaultAction, FileFaults};
 use store::config::Config;
 use store::error::DiscardedWrite;
-use store::member::RecoveryMember;
+use store::member::{MemberKind, RecoveryMember};
 use store::node::transaction::{BeginOptions, RequestOptions, TransactionMode};
 use store::recovery::new_membership::preview_recovery;
 use store::{Error, Node};
@@ -176,7 +176,7 @@ async fn lock_holder_waits_for_a_write_that_only_a_replica_has_applied() {
     let replica = replica.expect("a new node");
     leader
         .membership()
-        .add_member(replica.peer().clone(), false)
+        .add_member(replica.peer().clone(), MemberKind::ReadReplica)
         .await
         .expect("added");
     execute_ok(&leader, &["CREATE TABLE t(v)"]).await;

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use store::Node;
 use store::environment::Runner;
+use store::member::MemberKind;
 use tokio::time::sleep;
 
 use crate::support::{Cluster, TIMEOUT, config, execute_ok, open_with_runner, remove_member_ok, wait_for};
@@ -70,7 +71,10 @@ async fn restarted_node_reports_only_new_membership_changes() {
     let d = open_with_runner(Runner::Inline, config(dir.path(), "d", false), &cluster.network)
         .await
         .unwrap();
-    a.membership().add_member(d.peer().clone(), false).await.unwrap();
+    a.membership()
+        .add_member(d.peer().clone(), MemberKind::ReadReplica)
+        .await
+        .unwrap();
     for node in [&a, &b] {
         wait_for_event(node, "membership", "joined the cluster as a read replica").await;
         assert_eq!(list_events(node, "membership").len(), 1);

@@ -2,6 +2,7 @@
 
 use protocol::entry::SettingsChange;
 use store::config::Config;
+use store::member::MemberKind;
 
 use crate::support::{Cluster, TIMEOUT, config, execute_ok, open, reopen, transfer_leadership_ok, wait_for};
 
@@ -37,7 +38,7 @@ async fn node_with_different_flags_uses_cluster_settings() {
     );
     leader
         .membership()
-        .add_member(node.peer().clone(), true)
+        .add_member(node.peer().clone(), MemberKind::Voter)
         .await
         .expect("added");
     cluster.nodes.push(node.clone());
@@ -96,7 +97,7 @@ async fn node_with_different_flags_adopts_settings_from_snapshot() {
     );
     leader
         .membership()
-        .add_member(node.peer().clone(), false)
+        .add_member(node.peer().clone(), MemberKind::ReadReplica)
         .await
         .expect("added");
     let index = execute_ok(&leader, &["CREATE TABLE last(id)"]).await.index;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use store::environment::Runner;
+use store::member::MemberKind;
 use tokio::runtime::Handle;
 
 use crate::support::{Cluster, config, execute_ok, open_with_runner};
@@ -44,7 +45,7 @@ async fn read_replicas_poll_the_voters_but_not_each_other() {
         let replica = replica.await.unwrap();
         leader
             .membership()
-            .add_member(replica.peer().clone(), false)
+            .add_member(replica.peer().clone(), MemberKind::ReadReplica)
             .await
             .unwrap();
         cluster.nodes.push(replica);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use protocol::request::{ReadLevel, RequestKind, Statement};
 use store::config::Config;
 use store::environment::Runner;
-use store::member::{Leadership, NodeId, Peer, RemovalPolicy, Role};
+use store::member::{Leadership, MemberKind, NodeId, Peer, RemovalPolicy, Role};
 use store::node::ReadRequest;
 use store::{Error, Node};
 use test_wait::wait_until;
@@ -263,7 +263,11 @@ async fn only_the_removal_of_a_voter_needs_a_current_leader() {
         name: "r".to_owned(),
         address: "r:4002".to_owned(),
     };
-    leader.membership().add_member(replica, false).await.unwrap();
+    leader
+        .membership()
+        .add_member(replica, MemberKind::ReadReplica)
+        .await
+        .unwrap();
     remove_member_ok(leader, "r").await;
     leader.handover().transfer_leadership(None, 5 * SECOND).await.unwrap();
     execute_ok(&cluster.leader().await, &["INSERT INTO t VALUES(2, 0)"]).await;
@@ -385,7 +389,7 @@ async fn form_cluster_with_replica_and_slow_write(duration: Duration) -> Cluster
     let replica = replica.await.unwrap();
     cluster.nodes[0]
         .membership()
-        .add_member(replica.peer().clone(), false)
+        .add_member(replica.peer().clone(), MemberKind::ReadReplica)
         .await
         .unwrap();
     cluster.nodes.push(replica);

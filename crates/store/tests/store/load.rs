@@ -10,7 +10,7 @@ use protocol::entry::{LoadChunk, LoadFormat};
 use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, ReadLevel, WriteReply};
 use sqlite::{JournalMode, QueryCancelToken};
 use store::error::MembershipError;
-use store::member::Leadership;
+use store::member::{Leadership, MemberKind};
 use store::node::backup;
 use store::node::backup::BackupChunk;
 use store::node::load::LoadRequest;
@@ -360,7 +360,7 @@ async fn pending_load_survives_restarts_log_purges_and_node_joins() {
         .expect("a new node");
     leader
         .membership()
-        .add_member(joiner.peer().clone(), false)
+        .add_member(joiner.peer().clone(), MemberKind::ReadReplica)
         .await
         .expect("added");
     cluster.nodes.push(joiner.clone());
@@ -507,7 +507,7 @@ async fn new_nodes_receive_the_booted_database() {
         .await
         .expect("a new node");
     node.membership()
-        .add_member(joiner.peer().clone(), true)
+        .add_member(joiner.peer().clone(), MemberKind::Voter)
         .await
         .expect("added");
     cluster.nodes.push(joiner);

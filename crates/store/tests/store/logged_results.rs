@@ -15,7 +15,7 @@ use store::config::Config;
 use store::environment::Runner;
 use store::error::MembershipError;
 use store::health::blocked::BlockCause;
-use store::member::{AddMemberOutcome, Leadership, NodeId, Peer, RemovalPolicy};
+use store::member::{AddMemberOutcome, Leadership, MemberKind, NodeId, Peer, RemovalPolicy};
 use store::node::transaction::{BeginOptions, CommitOutcome, TransactionMode};
 use store::node::{OutdatedStream, ReadRequest};
 use store::problems::ProblemKind;
@@ -132,12 +132,16 @@ impl Fixture {
         let dir = tempfile::tempdir().unwrap();
         let mut config = config(dir.path(), name, true);
         change(&mut config);
-        let is_voter = config.voter;
+        let kind = if config.voter {
+            MemberKind::Voter
+        } else {
+            MemberKind::ReadReplica
+        };
         self.configs.insert(name.to_owned(), config);
         self.cluster.dirs.push(dir);
         let leader = wait_for("a leader", || self.find_leader()).await;
         let node = self.start(name).await;
-        let added = leader.membership().add_member(node.peer().clone(), is_voter).await;
+        let added = leader.membership().add_member(node.peer().clone(), kind).await;
         added.unwrap();
         node
     }
@@ -598,7 +602,10 @@ async fn writes_stop_until_the_only_holder_returns_and_it_is_not_reaped() {
     // A node that restarts with `-join` repeats its join request.
     let leader = fixture.find_leader().unwrap();
     let holder = fixture.start("a").await;
-    let joined = leader.membership().add_member(holder.peer().clone(), true).await;
+    let joined = leader
+        .membership()
+        .add_member(holder.peer().clone(), MemberKind::Voter)
+        .await;
     assert_eq!(joined.unwrap(), AddMemberOutcome::Unchanged);
     fixture.assert_loses_nothing().await;
 }
@@ -615,7 +622,7 @@ async fn lost_holder_is_neither_removed_nor_replaced_and_a_recovery_resumes_writ
         address: "a:4002".to_owned(),
     };
     let leader = fixture.find_leader().unwrap();
-    assert_keeps_database(leader.membership().add_member(replacement, true).await);
+    assert_keeps_database(leader.membership().add_member(replacement, MemberKind::Voter).await);
     assert_eq!(fixture.insert_for(SETTLE_TIME).await, 0);
 
     fixture.wait_for_advice("b", "start a").await;
@@ -645,10 +652,13 @@ async fn holder_returns_at_a_new_address() {
     assert_keeps_database(
         leader
             .membership()
-            .add_returning_member(peer.clone(), false, former)
+            .add_returning_member(peer.clone(), MemberKind::ReadReplica, former)
             .await,
     );
-    let joined = leader.membership().add_returning_member(peer, true, former).await;
+    let joined = leader
+        .membership()
+        .add_returning_member(peer, MemberKind::Voter, former)
+        .await;
     assert_eq!(joined.unwrap(), AddMemberOutcome::Replaced);
     fixture.assert_loses_nothing().await;
 }

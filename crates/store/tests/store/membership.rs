@@ -8,7 +8,7 @@ use protocol::request::ReadLevel;
 use store::Error;
 use store::config::Config;
 use store::error::MembershipError;
-use store::member::{AddMemberOutcome, Leadership, NodeId, RemovalPolicy};
+use store::member::{AddMemberOutcome, Leadership, MemberKind, NodeId, RemovalPolicy};
 use store::node::Node;
 use store::recovery::new_membership;
 use test_wait::Wait;
@@ -128,7 +128,7 @@ async fn node_that_rejoins_during_its_removal_remains_a_member() {
             .leader()
             .await
             .membership()
-            .add_member(peer.clone(), true)
+            .add_member(peer.clone(), MemberKind::Voter)
             .await
             .is_err()
         {
@@ -153,7 +153,7 @@ async fn leader_without_a_quorum_does_not_accept_the_join_of_a_member() {
     let peer = cluster.follower().await.peer().clone();
     cluster.stop_a_follower(&leader).await;
     cluster.stop_a_follower(&leader).await;
-    let outcome = leader.membership().add_member(peer, true).await;
+    let outcome = leader.membership().add_member(peer, MemberKind::Voter).await;
     assert!(matches!(outcome, Err(Error::NotLeader { .. })), "{outcome:?}");
 }
 
@@ -179,7 +179,7 @@ async fn a_node_that_moved_is_reached_at_its_new_address() {
     assert_eq!(
         leader
             .membership()
-            .add_member(restarted.peer().clone(), true)
+            .add_member(restarted.peer().clone(), MemberKind::Voter)
             .await
             .expect("known"),
         AddMemberOutcome::Replaced
@@ -217,7 +217,7 @@ async fn wiped_node_rejoins_with_same_name_and_new_id() {
     assert_eq!(
         leader
             .membership()
-            .add_member(restarted.peer().clone(), true)
+            .add_member(restarted.peer().clone(), MemberKind::Voter)
             .await
             .expect("admitted"),
         AddMemberOutcome::Replaced
@@ -285,7 +285,12 @@ async fn concurrently_joining_nodes_all_become_voters() {
         let peer = node.peer().clone();
         tokio::spawn(async move {
             // Retry, since another membership change may be in progress.
-            while leader.membership().add_member(peer.clone(), true).await.is_err() {
+            while leader
+                .membership()
+                .add_member(peer.clone(), MemberKind::Voter)
+                .await
+                .is_err()
+            {
                 tokio::task::yield_now().await;
             }
         })
@@ -324,7 +329,7 @@ async fn membership_of_stopped_node_is_read_from_its_log() {
     joiner.address = "b:4002".to_owned();
     restarted
         .membership()
-        .add_member(joiner, false)
+        .add_member(joiner, MemberKind::ReadReplica)
         .await
         .expect("a learner");
     restarted.shutdown().await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use protocol::request::ReadLevel;
 
 use store::environment::Runner;
-use store::member::Leadership;
+use store::member::{Leadership, MemberKind};
 
 use crate::support::{Cluster, Fault, TIMEOUT, config, execute, execute_ok, open_with_runner, query, reopen, wait_for};
 
@@ -156,7 +156,11 @@ async fn requests_fail_instead_of_hanging_without_quorum() {
     let joiner = open_with_runner(Runner::Inline, config(dir.path(), "d", true), &cluster.network)
         .await
         .expect("a new node");
-    let added = tokio::time::timeout(TIMEOUT, leader.membership().add_member(joiner.peer().clone(), true)).await;
+    let added = tokio::time::timeout(
+        TIMEOUT,
+        leader.membership().add_member(joiner.peer().clone(), MemberKind::Voter),
+    )
+    .await;
     assert!(added.expect("a response").is_err());
     let read = tokio::time::timeout(TIMEOUT, query(&leader, "SELECT 1", ReadLevel::Linearizable)).await;
     assert!(read.expect("a response").is_err());

@@ -9,7 +9,7 @@ use protocol::request::ReadLevel;
 use store::config::Config;
 use store::environment::Runner;
 use store::error::DataDirError;
-use store::member::Leadership;
+use store::member::{Leadership, MemberKind};
 use store::recovery::new_membership::preview_recovery;
 use store::{Error, Node, StopCause};
 use tokio::time::{Instant, sleep, timeout};
@@ -46,13 +46,14 @@ impl Fixture {
         Self { cluster, configs }
     }
 
-    async fn add_member(&mut self, name: &str, voter: bool) {
+    async fn add_member(&mut self, name: &str, kind: MemberKind) {
+        let voter = kind == MemberKind::Voter;
         let dir = tempfile::tempdir().expect("a temporary directory");
         self.configs.insert(name.to_owned(), config(dir.path(), name, voter));
         self.cluster.dirs.push(dir);
         let member = self.start(name).await;
         let leader = self.cluster.leader().await;
-        let added = leader.membership().add_member(member.peer().clone(), voter).await;
+        let added = leader.membership().add_member(member.peer().clone(), kind).await;
         added.expect("added");
         member.wait_ready(TIMEOUT).await.expect("ready");
     }
@@ -327,7 +328,7 @@ async fn old_copy_does_not_complete_a_quorum_with_a_voter_that_saw_it_get_furthe
 #[tokio::test(start_paused = true)]
 async fn floors_of_a_read_replica_keep_old_copies_from_forming_a_quorum() {
     let mut fixture = Fixture::form(&["a", "b", "c"]).await;
-    fixture.add_member("r", false).await;
+    fixture.add_member("r", MemberKind::ReadReplica).await;
     fixture.take_copy("b");
     fixture.take_copy("c");
     fixture.insert(LOST_IDS).await;
@@ -345,7 +346,7 @@ async fn floors_of_a_read_replica_keep_old_copies_from_forming_a_quorum() {
 async fn replica_catches_up_after_starting_from_an_old_copy() {
     for is_log_purged in [false, true] {
         let mut fixture = Fixture::form(&["a"]).await;
-        fixture.add_member("r", false).await;
+        fixture.add_member("r", MemberKind::ReadReplica).await;
         fixture.take_copy("r");
         fixture.insert(LOST_IDS).await;
         sleep(SECOND).await;
@@ -400,7 +401,7 @@ async fn replica_serves_no_abandoned_rows_before_its_restored_voter_has_contacte
 /// start from a copy that was taken `restarts` terms before those rows were written.
 async fn abandon_rows_on_replica(restarts: usize) -> Fixture {
     let mut fixture = Fixture::form(&["a"]).await;
-    fixture.add_member("r", false).await;
+    fixture.add_member("r", MemberKind::ReadReplica).await;
     let original = fixture.configs["a"].clone();
     fixture.take_copy("a");
     let copy = fixture.configs.insert("a".to_owned(), original).expect("the copy");
@@ -477,8 +478,8 @@ async fn starting_voter_waits_for_every_voter_before_it_supports_a_running_one()
 async fn copy_from_before_the_other_voters_joined_yields_to_a_candidate_with_more_entries() {
     let mut fixture = Fixture::form(&["a"]).await;
     fixture.take_copy("a");
-    fixture.add_member("b", true).await;
-    fixture.add_member("c", true).await;
+    fixture.add_member("b", MemberKind::Voter).await;
+    fixture.add_member("c", MemberKind::Voter).await;
     fixture.insert(LOST_IDS).await;
     fixture.stop(&["a", "c"]).await;
     fixture.configs.get_mut("a").expect("a node").waits_to_lead_alone = true;
@@ -530,7 +531,7 @@ async fn idle_cluster_does_not_rewrite_its_floors() {
 #[tokio::test(start_paused = true)]
 async fn clone_of_the_only_voter_stops_before_it_leads() {
     let mut fixture = Fixture::form(&["a"]).await;
-    fixture.add_member("r", false).await;
+    fixture.add_member("r", MemberKind::ReadReplica).await;
     fixture.take_copy("a");
     fixture.insert(LOST_IDS).await;
     let network = &fixture.cluster.network;
@@ -548,7 +549,7 @@ async fn clone_of_the_only_voter_stops_before_it_leads() {
 #[tokio::test(start_paused = true)]
 async fn only_voter_waits_at_most_two_seconds_for_its_identity_check() {
     let mut fixture = Fixture::form(&["a"]).await;
-    fixture.add_member("r", false).await;
+    fixture.add_member("r", MemberKind::ReadReplica).await;
     for (fault, seconds) in [(None, 0), (Some(Fault::Hangs), 2)] {
         fixture.stop(&["a"]).await;
         fixture.cluster.network.set_fault("a:4002", fault);
@@ -581,8 +582,8 @@ async fn old_copy_recognizes_a_committed_position_that_it_lacks() {
 async fn recovery_ends_the_stop_of_a_node_that_is_the_only_member_in_its_log() {
     let mut fixture = Fixture::form(&["a"]).await;
     fixture.take_copy("a");
-    fixture.add_member("b", true).await;
-    fixture.add_member("c", true).await;
+    fixture.add_member("b", MemberKind::Voter).await;
+    fixture.add_member("c", MemberKind::Voter).await;
     sleep(EVIDENCE_DELAY).await;
     fixture.stop(&["a", "b", "c"]).await;
     fixture.start("a").await;

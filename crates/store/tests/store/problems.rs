@@ -15,7 +15,7 @@ use protocol::request::{ReadLevel, RequestKind, Statement};
 use store::Node;
 use store::config::Config;
 use store::environment::Runner;
-use store::member::Leadership;
+use store::member::{Leadership, MemberKind};
 use store::node::transaction::{BeginOptions, RequestOptions, TransactionMode};
 use store::problems::ProblemKind;
 use store::recovery::check::accept_database;
@@ -460,7 +460,7 @@ async fn add_stuck_replica(expected: Expected) {
     let replica = replica.await.unwrap();
     cluster.nodes[0]
         .membership()
-        .add_member(replica.peer().clone(), false)
+        .add_member(replica.peer().clone(), MemberKind::ReadReplica)
         .await
         .unwrap();
     expected.assert_appears(&replica, "a at a:4002").await;
@@ -483,7 +483,7 @@ async fn lose_large_frames(expected: Expected) {
     let replica = replica.await.unwrap();
     leader
         .membership()
-        .add_member(replica.peer().clone(), false)
+        .add_member(replica.peer().clone(), MemberKind::ReadReplica)
         .await
         .unwrap();
     replica.wait_ready(TIMEOUT).await.unwrap();

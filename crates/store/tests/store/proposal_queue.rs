@@ -7,7 +7,7 @@ use protocol::request::{ForwardKey, IdempotencyKey, KeyOrigin, ReadLevel, Reques
 use store::config::Config;
 use store::environment::Runner;
 use store::error::DiscardedWrite;
-use store::member::{NodeId, Peer, RemovalPolicy};
+use store::member::{MemberKind, NodeId, Peer, RemovalPolicy};
 use store::node::proposal_queue::WriteOptions;
 use store::{Error, Node};
 use tokio::task::JoinHandle;
@@ -177,7 +177,7 @@ async fn join_and_removal_of_a_replica_wait_for_the_running_write() {
     };
     let join = leader
         .membership()
-        .add_member(replica, false)
+        .add_member(replica, MemberKind::ReadReplica)
         .map(|joined| joined.map(drop))
         .boxed();
     let removal = leader.membership().remove_member("b", RemovalPolicy::PreserveQuorum);

@@ -7,6 +7,7 @@ use std::time::Duration;
 use protocol::request::ReadLevel;
 use store::config::Config;
 use store::environment::Runner;
+use store::member::MemberKind;
 use store::node::ReadRequest;
 use store::{BuiltIn, Error, LocalExtension, Node};
 use tokio::time::{Instant, sleep};
@@ -38,7 +39,7 @@ impl Fixture {
         let replica = reopen_with_runner(Runner::Inline, replica_config.clone(), &cluster.network).await;
         leader
             .membership()
-            .add_member(replica.peer().clone(), false)
+            .add_member(replica.peer().clone(), MemberKind::ReadReplica)
             .await
             .unwrap();
         replica.wait_ready(TIMEOUT).await.unwrap();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use store::error::DataDirError;
+use store::member::MemberKind;
 use store::{Error, Node};
 
 use crate::support::{
@@ -152,7 +153,7 @@ async fn new_node_receives_snapshot_under_load() {
         .expect("a new node");
     leader
         .membership()
-        .add_member(node.peer().clone(), true)
+        .add_member(node.peer().clone(), MemberKind::Voter)
         .await
         .expect("added");
     // The leader may take further snapshots while it is sending its database to the new node.

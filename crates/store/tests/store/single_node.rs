@@ -6,6 +6,7 @@ use std::time::Duration;
 use protocol::request::ReadLevel;
 use store::Error;
 use store::error::DataDirError;
+use store::member::MemberKind;
 
 use crate::support::{Cluster, TIMEOUT, TestNetwork, config, execute, execute_ok, open, query, wait_for};
 
@@ -47,7 +48,7 @@ async fn read_replica_of_single_voter_sees_acknowledged_writes() {
         .expect("a new node");
     leader
         .membership()
-        .add_member(replica.peer().clone(), false)
+        .add_member(replica.peer().clone(), MemberKind::ReadReplica)
         .await
         .expect("added");
     replica.wait_ready(TIMEOUT).await.expect("ready");

@@ -10,6 +10,7 @@ use store::Node;
 use store::config::Config;
 use store::environment::Runner;
 use store::jobs::{JobKind, JobPhase, JobStatus};
+use store::member::MemberKind;
 use store::node::backup::BackupKind;
 use tempfile::TempDir;
 use tokio::time::sleep;
@@ -61,7 +62,7 @@ async fn add_replica(cluster: &Cluster, leader: &Node, name: &str) -> (Node, Tem
     let replica = open_replica(cluster, &dir, name).await;
     leader
         .membership()
-        .add_member(replica.peer().clone(), false)
+        .add_member(replica.peer().clone(), MemberKind::ReadReplica)
         .await
         .expect("added");
     (replica, dir)

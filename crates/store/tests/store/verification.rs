@@ -7,6 +7,7 @@ use store::Node;
 use store::config::Config;
 use store::environment::Runner;
 use store::health::state_hash::INTACT;
+use store::member::MemberKind;
 
 use crate::mismatches::modify_database;
 use crate::support::{
@@ -251,7 +252,7 @@ async fn join_starts_no_verification() {
         let joiner = open_node(&mut cluster, config(dir.path(), "c", true)).await;
         leader
             .membership()
-            .add_member(joiner.peer().clone(), true)
+            .add_member(joiner.peer().clone(), MemberKind::Voter)
             .await
             .unwrap();
         let mut polls = tokio::time::interval(Duration::from_secs(1));

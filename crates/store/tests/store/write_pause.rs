@@ -7,6 +7,7 @@ use common::responses::cluster::WriteMode;
 use protocol::entry::{LoadChunk, SettingsChange};
 use protocol::request::{ReadLevel, RequestKind, Statement};
 use store::environment::Runner;
+use store::member::MemberKind;
 use store::node::transaction::{BeginOptions, CommitOutcome, RequestOptions, TransactionMode};
 use store::{Error, Node};
 use tokio::time::{Instant, sleep};
@@ -124,7 +125,7 @@ async fn stalled_replica_does_not_delay_the_purge() {
         .unwrap();
     leader
         .membership()
-        .add_member(replica.peer().clone(), false)
+        .add_member(replica.peer().clone(), MemberKind::ReadReplica)
         .await
         .unwrap();
     replica.wait_ready(TIMEOUT).await.unwrap();

@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use store::member::{Peer, RemovalPolicy};
+use store::member::{MemberKind, Peer, RemovalPolicy};
 use tokio::time::{sleep, timeout};
 
 use crate::machine::RunningNode;
@@ -61,7 +61,11 @@ async fn join(world: &World, peer: &Peer) {
     loop {
         sleep(POLL_INTERVAL).await;
         if let Some((_, leader)) = world.leader()
-            && let Ok(Ok(_)) = timeout(REQUEST_TIMEOUT, leader.node.membership().add_member(peer.clone(), true)).await
+            && let Ok(Ok(_)) = timeout(
+                REQUEST_TIMEOUT,
+                leader.node.membership().add_member(peer.clone(), MemberKind::Voter),
+            )
+            .await
             && leader.process.is_alive()
         {
             return;

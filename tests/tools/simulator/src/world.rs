@@ -23,7 +23,7 @@ use cluster::secret::SecretRecord;
 use inspect::ObservedState;
 use parking_lot::Mutex;
 use protocol::request::{RequestKind, Statement};
-use store::member::{Leadership, Peer};
+use store::member::{Leadership, MemberKind, Peer};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
@@ -699,12 +699,14 @@ async fn run_operator(world: Arc<World>) {
                     .record_line("ops", format_args!("could not store the cluster secret: {error}"));
                 continue;
             }
+            let kind = if world.plan.is_voter(machine.id) {
+                MemberKind::Voter
+            } else {
+                MemberKind::ReadReplica
+            };
             let added = timeout(
                 Duration::from_secs(5),
-                leader
-                    .node
-                    .membership()
-                    .add_member(peer.clone(), world.plan.is_voter(machine.id)),
+                leader.node.membership().add_member(peer.clone(), kind),
             )
             .await;
             let summary = match added {
