@@ -52,6 +52,13 @@ mod tests {
 }
 mod verification;
 
+/// The result of an attempt to confirm this node's database.
+enum ConfirmationOutcome {
+    Unchanged,
+    Confirmed,
+    MustResync { reason: String },
+}
+
 /// Compares this node with its peers, and then repairs or verifies it.
 pub(super) struct DivergenceMonitor {
     id: NodeId,
@@ -78,7 +85,10 @@ impl Subscriber for DivergenceMonitor {
         self.reporter.report(findings);
         // Right after a switch, the hashes can still belong to the previous database.
         let failure = if std::mem::replace(&mut self.generation, generation) == generation {
-            failure.or_else(|| self.confirm_database(round))
+            failure.or_else(|| match self.confirm_database(round) {
+                ConfirmationOutcome::Unchanged | ConfirmationOutcome::Confirmed => None,
+                ConfirmationOutcome::MustResync { reason } => Some(reason),
+            })
         } else {
             None
         };
@@ -129,30 +139,32 @@ impl DivergenceMonitor {
             .collect()
     }
 
-    /// If this node's database is unconfirmed, confirms it as soon as the hashes allow that. Returns the reason to
-    /// replace it instead.
-    fn confirm_database(&self, round: &PeerReports) -> Option<String> {
+    /// If this node's database is unconfirmed, durably confirms it as soon as the hashes allow that.
+    fn confirm_database(&self, round: &PeerReports) -> ConfirmationOutcome {
         let current = self.databases.current();
         let has_switched = current.number() != self.generation;
         if has_switched || !current.checksums().is_unconfirmed() || self.health.is_quarantined() {
-            return None;
+            return ConfirmationOutcome::Unchanged;
         }
         let own_report = self.raft_node.report_database();
         match judge_content(self.id, &own_report, &self.list_voter_reports(round, &own_report)) {
-            Verdict::Undecided => None,
+            Verdict::Undecided => ConfirmationOutcome::Unchanged,
             Verdict::Confirmed => {
-                match current.checksums().set_unconfirmed(false) {
-                    Ok(()) => info!("database is confirmed"),
-                    Err(error) => warn!(%error, "could not record that the database is confirmed; will retry"),
+                if let Err(error) = current.checksums().set_unconfirmed(false) {
+                    warn!(%error, "could not record that the database is confirmed; will retry");
+                    return ConfirmationOutcome::Unchanged;
                 }
-                None
+                info!("database is confirmed");
+                ConfirmationOutcome::Confirmed
             }
-            Verdict::Differs { point, voter } => Some(format!(
-                "the database file was changed or corrupted before its page checksums were rebuilt: {} differs from \
-                 node {}",
-                format_hash_point(point),
-                round.format_name(voter)
-            )),
+            Verdict::Differs { point, voter } => ConfirmationOutcome::MustResync {
+                reason: format!(
+                    "the database file was changed or corrupted before its page checksums were rebuilt: {} differs \
+                     from node {}",
+                    format_hash_point(point),
+                    round.format_name(voter)
+                ),
+            },
         }
     }
 
