@@ -1,4 +1,4 @@
-//! Makes every repair decision: when a node hands over, copies, enters quarantine or rejects writes (invariant D16).
+//! Decides when a node hands over, copies, enters quarantine or rejects writes to repair a database (invariant D16).
 //!
 //! The rules are pure functions of the voters' [conditions](Condition). A task gathers the conditions, calls a rule, and
 //! acts on its result. A node is in one of these states:
@@ -6,7 +6,8 @@
 //! | State | Begins when | As the leader, the node | Ends when |
 //! | --- | --- | --- | --- |
 //! | Applying | | accepts writes, unless the quorum [needs a blocked voter](needs_blocked_voter) | |
-//! | Applying, but in doubt | a page or an integrity check fails, or the page checksums are rebuilt | [hands over](may_take_over) to a better voter, and [holds writes](must_await_successor) until then | a verification clears the node, or [quarantines](may_enter_quarantine) it |
+//! | Applying, but in doubt | a page fails its checksum, or the page checksums are rebuilt | [hands over](may_take_over) to a better voter, and [holds writes](must_await_successor) until then | a verification clears the node, or [quarantines](may_enter_quarantine) it |
+//! | Applying, but corrupt | an integrity check fails | accepts writes, and [hands over](find_defect) only once a verification has found an intact voter | a verification clears the node, or [quarantines](may_enter_quarantine) it |
 //! | Blocked | an entry has another result than the logged one, or keeps crashing the node | rejects writes, and [hands over](may_take_over) to a voter that has got further | the node [copies](needs_copy) the leader, or [overrides](may_override) as the sole voter |
 //! | Quarantined | a verification fails, an operator requests a resync, an entry [runs too long](is_too_slow), or an entry needs a corrupt page | rejects writes, and [hands over](may_take_over) to any voter outside quarantine | the node [copies](needs_copy) the leader |
 //!
@@ -20,9 +21,16 @@
 //!
 //! Reports about who has a result are always out of date, so no rule relies on them to discard one.
 //!
-//! A database is *unconfirmed* from a rebuild of its page checksums until its content has matched another voter's.
-//! `node::tasks::divergence` compares the hashes that confirm a database, or make it fail a verification. A *joining*
-//! voter is still catching up, and does not count toward the quorum yet.
+//! A database is *unconfirmed* from a rebuild of its page checksums until its content has matched another voter's. A
+//! *joining* voter is still catching up, and does not count toward the quorum yet.
+//!
+//! These decisions are made elsewhere:
+//!
+//! * Whether an unusable database leads to quarantine or an exit: `ReplicaHealth::quarantine_if_corrupt`, and `recovery`
+//!   at startup.
+//! * Which node is wrong in a comparison: `compare_hashes` and `judge_content` in `node::tasks::divergence`.
+//! * A missing data directory: `node::tasks::maintenance::disk` detects it, and `node::admission` rejects writes.
+//! * The other causes of a handover, such as disks, the network and priorities: `node::tasks::leadership`.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
