@@ -13,37 +13,45 @@ mod script;
 #[cfg(test)]
 mod tests;
 
+#[allow(dead_code, reason = "each test program uses only some of the helpers")]
+#[path = "../support"]
+mod support {
+    pub mod cluster;
+    pub mod server;
+}
+
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 use http_wire::{Request, Response};
-use launcher::{Node, ProcessCluster};
+use launcher::TestServer;
 
 use pattern::{Pattern, Placeholders};
 use script::{Exchange, Scenario, Script, TestCase};
+use support::cluster::TestCluster;
 
 /// How many times each `/db/query` request is sent. The server uses one code path for a new statement and another for a
 /// statement that it has executed before, and both must be tested.
 const QUERY_REPEATS: usize = 3;
 
-#[test]
-fn single_node_conforms() {
-    run_scenario(Scenario::SingleNode).unwrap();
+#[tokio::test]
+async fn single_node_conforms() {
+    run_scenario(Scenario::SingleNode).await.unwrap();
 }
 
-#[test]
-fn follower_conforms() {
-    run_scenario(Scenario::Follower).unwrap();
+#[tokio::test]
+async fn follower_conforms() {
+    run_scenario(Scenario::Follower).await.unwrap();
 }
 
-#[test]
-fn leaderless_follower_conforms() {
-    run_scenario(Scenario::Leaderless).unwrap();
+#[tokio::test]
+async fn leaderless_follower_conforms() {
+    run_scenario(Scenario::Leaderless).await.unwrap();
 }
 
-#[test]
-fn leader_without_quorum_conforms() {
-    run_scenario(Scenario::LeaderWithoutQuorum).unwrap();
+#[tokio::test]
+async fn leader_without_quorum_conforms() {
+    run_scenario(Scenario::LeaderWithoutQuorum).await.unwrap();
 }
 
 fn script_dir() -> PathBuf {
@@ -66,7 +74,7 @@ fn load_scripts() -> Result<Vec<(String, Script)>> {
     Ok(found)
 }
 
-fn run_scenario(scenario: Scenario) -> Result<()> {
+async fn run_scenario(scenario: Scenario) -> Result<()> {
     let filter = std::env::var("CONFORMANCE").unwrap_or_default();
     let mut case_count = 0;
     let mut failures = Vec::new();
@@ -75,9 +83,9 @@ fn run_scenario(scenario: Scenario) -> Result<()> {
         if cases.is_empty() {
             continue;
         }
-        let cluster = start_cluster(scenario, &script.flags).with_context(|| name.clone())?;
+        let (cluster, ids) = start_cluster(scenario, &script.flags).await;
         for case in &cases {
-            if let Err(failure) = run_case(&cluster, scenario, case) {
+            if let Err(failure) = run_case(&cluster, &ids, scenario, case).await {
                 failures.push(format!("{name}.txt:{} {}\n{failure:#}\n", case.line, case.title));
             }
         }
@@ -93,35 +101,56 @@ fn run_scenario(scenario: Scenario) -> Result<()> {
     Ok(())
 }
 
-fn start_cluster(scenario: Scenario, flags: &[String]) -> Result<ProcessCluster> {
-    match scenario {
-        Scenario::SingleNode => ProcessCluster::start(1, flags),
-        Scenario::Follower => ProcessCluster::start(3, flags),
-        Scenario::Leaderless => {
-            let mut cluster = ProcessCluster::start(3, flags)?;
-            cluster.kill_all_nodes_except(|cluster| cluster.wait_for_follower())?;
-            Ok(cluster)
-        }
-        Scenario::LeaderWithoutQuorum => {
-            let mut cluster = ProcessCluster::start(3, flags)?;
-            cluster.kill_all_nodes_except(|cluster| cluster.wait_for_leader())?;
-            Ok(cluster)
-        }
+/// Returns the running nodes of `scenario`, and their IDs in the same order.
+async fn start_cluster(scenario: Scenario, flags: &[String]) -> (TestCluster, Vec<&'static str>) {
+    let flags = Vec::from_iter(flags.iter().map(String::as_str));
+    if scenario == Scenario::SingleNode {
+        let mut cluster = TestCluster::default();
+        let node = cluster.spawn_node("n1", &flags);
+        node.wait_ready().await;
+        cluster.nodes.push(node);
+        return (cluster, vec!["n1"]);
     }
+    let mut cluster = TestCluster::form_with(&flags).await;
+    let ids = vec!["n1", "n2", "n3"];
+    let leader = cluster.wait_for_leader().await;
+    let survivor = match scenario {
+        Scenario::SingleNode | Scenario::Follower => return (cluster, ids),
+        Scenario::Leaderless => choose_follower(leader),
+        Scenario::LeaderWithoutQuorum => leader,
+    };
+    // Dropping the other nodes kills them.
+    cluster.nodes = vec![cluster.nodes.remove(survivor)];
+    cluster.nodes[0]
+        .wait_for("/leader", |response| response.status == 503)
+        .await;
+    (cluster, vec![ids[survivor]])
+}
+
+/// Returns the position of the first node that is not the leader.
+fn choose_follower(leader: usize) -> usize {
+    usize::from(leader == 0)
 }
 
 /// Sends each request of a test case, and fails at the first unexpected response.
-fn run_case(cluster: &ProcessCluster, scenario: Scenario, case: &TestCase) -> Result<()> {
+async fn run_case(cluster: &TestCluster, ids: &[&str], scenario: Scenario, case: &TestCase) -> Result<()> {
     let (here, leader) = match scenario {
-        Scenario::SingleNode | Scenario::Leaderless | Scenario::LeaderWithoutQuorum => {
-            (&cluster.nodes()[0], &cluster.nodes()[0])
+        Scenario::SingleNode | Scenario::Leaderless | Scenario::LeaderWithoutQuorum => (0, 0),
+        Scenario::Follower => {
+            let leader = cluster.wait_for_leader().await;
+            (choose_follower(leader), leader)
         }
-        Scenario::Follower => (cluster.wait_for_follower()?, cluster.wait_for_leader()?),
     };
+    let nodes = &cluster.nodes;
     if case.waits_for_apply {
-        cluster.wait_applied(here)?;
+        let target = "/status?key=store.raft.applied_index";
+        let applied = nodes[leader].get(target).await.json().as_u64();
+        anyhow::ensure!(applied.is_some(), "the applied index is not a number");
+        nodes[here]
+            .wait_for(target, |response| response.json().as_u64() >= applied)
+            .await;
     }
-    let names = build_placeholders(cluster, here, leader);
+    let names = build_placeholders(nodes, ids, here, leader);
     for exchange in &case.exchanges {
         let body = pattern::substitute(&exchange.body, &names)?;
         let target = String::from_utf8(pattern::substitute(&exchange.target, &names)?)?;
@@ -133,7 +162,7 @@ fn run_case(cluster: &ProcessCluster, scenario: Scenario, case: &TestCase) -> Re
             1
         };
         for _ in 0..times {
-            let response = request.send(&here.http_address())?;
+            let response = request.send(&nodes[here].http)?;
             check_response_matches(exchange, &response, &names)
                 .with_context(|| format!("> {} {}", exchange.method, exchange.target))?;
         }
@@ -144,31 +173,29 @@ fn run_case(cluster: &ProcessCluster, scenario: Scenario, case: &TestCase) -> Re
 /// Returns the values of the placeholders that describe the cluster, such as `<leader.raft>`. The prefix `here` refers
 /// to the node under test, `leader` to the leader, and `peer` to a node that is neither of those. A node's ID can also
 /// be used as the prefix, as in `<n1.http>`.
-fn build_placeholders(cluster: &ProcessCluster, here: &Node, leader: &Node) -> Placeholders {
+fn build_placeholders(nodes: &[TestServer], ids: &[&str], here: usize, leader: usize) -> Placeholders {
     let mut names = Placeholders::new();
-    for node in cluster.nodes() {
-        add_node_placeholders(&mut names, &node.id(), node);
-        names.insert(format!("{}.leads", node.id()), (node.id() == leader.id()).to_string());
-        if node.id() != here.id() && node.id() != leader.id() {
-            add_node_placeholders(&mut names, "peer", node);
+    let mut prefixes = vec![("here", here), ("leader", leader)];
+    for (position, id) in ids.iter().enumerate() {
+        prefixes.push((id, position));
+        names.insert(format!("{id}.leads"), (position == leader).to_string());
+        if position != here && position != leader {
+            prefixes.push(("peer", position));
         }
     }
-    add_node_placeholders(&mut names, "here", here);
-    add_node_placeholders(&mut names, "leader", leader);
+    for (prefix, position) in prefixes {
+        names.insert(format!("{prefix}.id"), ids[position].to_owned());
+        names.insert(format!("{prefix}.http"), nodes[position].http.clone());
+        names.insert(format!("{prefix}.raft"), nodes[position].raft.clone());
+    }
     // The expected X-RQLITE-SERVED-BY header for an operation that runs on the leader.
-    let served_by = if here.id() == leader.id() {
-        &here.http_address()
+    let served_by = if here == leader {
+        &nodes[here].http
     } else {
-        &leader.raft_address
+        &nodes[leader].raft
     };
     names.insert("leader.served-by".to_owned(), served_by.clone());
     names
-}
-
-fn add_node_placeholders(names: &mut Placeholders, prefix: &str, node: &Node) {
-    names.insert(format!("{prefix}.id"), node.id());
-    names.insert(format!("{prefix}.http"), node.http_address());
-    names.insert(format!("{prefix}.raft"), node.raft_address.clone());
 }
 
 fn check_response_matches(exchange: &Exchange, response: &Response, names: &Placeholders) -> Result<()> {

@@ -1,6 +1,7 @@
-//! Starts three-node clusters.
+//! Starts clusters, usually of three nodes.
 
 use launcher::{Addresses, TestServer};
+use test_wait::Wait;
 use tokio_rustls::TlsConnector;
 
 use super::server::temp_data_dir;
@@ -9,6 +10,7 @@ use super::server::temp_data_dir;
 /// before the rejection arrives.
 pub const QUICK_JOIN_FLAGS: [&str; 2] = ["-join-attempts=5", "-join-interval=10ms"];
 
+#[derive(Default)]
 pub struct TestCluster {
     temp_dirs: Vec<tempfile::TempDir>,
     tls: Option<TlsConnector>,
@@ -29,11 +31,7 @@ impl TestCluster {
     /// Like [`Self::form_with`], but if `tls` is `Some`, the test sends its HTTP requests to the nodes over TLS with
     /// that connector.
     pub async fn form_with_tls(tls: Option<TlsConnector>, args: &[&str]) -> Self {
-        let mut cluster = Self {
-            temp_dirs: Vec::new(),
-            tls,
-            nodes: Vec::new(),
-        };
+        let mut cluster = Self { tls, ..Self::default() };
         for name in ["n1", "n2", "n3"] {
             let node = match cluster.nodes.first() {
                 None => cluster.spawn_node(name, args),
@@ -71,6 +69,22 @@ impl TestCluster {
         let (temp_dir, dir) = temp_data_dir();
         self.temp_dirs.push(temp_dir);
         TestServer::spawn(&dir, &Addresses::free(), &[&["-node-id", name], args].concat()).with_tls(self.tls.clone())
+    }
+
+    /// Waits until all nodes report the same leader, and returns its position in [`Self::nodes`].
+    pub async fn wait_for_leader(&self) -> usize {
+        let wait = Wait::start();
+        loop {
+            let mut leaders = Vec::new();
+            for node in &self.nodes {
+                leaders.push(node.get("/status?key=store.leader.addr").await.json());
+            }
+            let is_leader = |node: &TestServer| leaders.iter().all(|leader| *leader == node.raft);
+            if let Some(position) = self.nodes.iter().position(is_leader) {
+                return position;
+            }
+            wait.pause(format!("one leader instead of {leaders:?}")).await;
+        }
     }
 
     /// Returns the data directory of the node at `position` in the order of creation, counting from 0.

@@ -4,7 +4,6 @@
 //! | --- | --- |
 //! | [`TestServer`] | asynchronous tests of the HTTP API, which choose the data directory and the addresses |
 //! | [`Node`] | blocking tests, e.g. of the shell, with a temporary directory and free ports |
-//! | [`ProcessCluster`] | several [`Node`]s that bootstrap a cluster together |
 //! | [`SupervisedNode`] | a [`Node`] that is restarted whenever it exits |
 //! | [`ServerProcess`] | tools that build their own command line, and must not panic |
 //!
@@ -13,7 +12,6 @@
 
 #![allow(clippy::unwrap_used, reason = "a test's failure is a panic")]
 
-mod cluster;
 mod node;
 mod ports;
 mod process;
@@ -24,7 +22,6 @@ mod watcher;
 
 pub use rustix::process::Signal;
 
-pub use cluster::ProcessCluster;
 pub use node::{Node, rqlite_command};
 pub use ports::{Addresses, free_port};
 pub use process::{MISMATCH_MESSAGE, ServerProcess, find_alarm, is_ready};

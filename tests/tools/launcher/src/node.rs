@@ -4,9 +4,6 @@ use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
-use anyhow::{Context as _, Result};
-use http_wire::Request;
-use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::ports::Addresses;
@@ -77,38 +74,23 @@ impl Node {
 
     /// Starts a node with extra flags and waits until it is ready.
     pub fn start_with(flags: &[&str]) -> Node {
-        let mut node = Node::spawn(Addresses::free(), flags).unwrap();
-        node.wait_ready().unwrap();
-        node
-    }
-
-    /// Starts a node without waiting for it to become ready.
-    pub(crate) fn spawn(addresses: Addresses, flags: &[&str]) -> io::Result<Node> {
-        let dir = tempfile::tempdir()?;
+        let addresses = Addresses::free();
+        let dir = tempfile::tempdir().unwrap();
         let command = Command::new(find_program("quorlited"));
-        let process = ServerProcess::start_node(command, &addresses, flags, &dir.path().join("data"))?;
+        let mut process = ServerProcess::start_node(command, &addresses, flags, &dir.path().join("data")).unwrap();
+        process.wait_ready(&addresses.http).unwrap();
         let id = match flags.windows(2).find(|pair| pair[0] == "-node-id") {
             Some(pair) => pair[1].to_owned(),
             None => addresses.raft.clone(),
         };
         let (_, port) = addresses.http.split_once(':').unwrap();
-        Ok(Node {
+        Node {
             process,
             id,
             raft_address: addresses.raft,
             port: port.parse().unwrap(),
             dir,
-        })
-    }
-
-    pub(crate) fn wait_ready(&mut self) -> io::Result<()> {
-        self.process.wait_ready(&self.http_address())
-    }
-
-    /// Returns the part of the node's `/status` response that `key` selects, e.g. `store.raft.state`.
-    pub(crate) fn fetch_status(&self, key: &str) -> Result<Value> {
-        let response = Request::get(&format!("/status?key={key}")).send(&self.http_address())?;
-        serde_json::from_slice(&response.body).with_context(|| format!("{key} of /status"))
+        }
     }
 
     /// Returns the path of the file `name` in the node's temporary directory.
