@@ -5,6 +5,10 @@
 #   curl 'localhost:4001/nodes?pretty&ver=2'
 #
 # On a single host, this protects only against a node crash. To survive a host failure, run each node on its own host.
+
+# The project's name is part of the volumes' names, so the nodes would start empty if it changed.
+name: quorlite-cluster
+
 x-node: &node
   image: quorlite:0.3.0
   # If the image is missing, n1 builds it instead of searching Docker Hub for that name.

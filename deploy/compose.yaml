@@ -4,6 +4,10 @@
 #   curl -sS --retry 20 --retry-all-errors --fail localhost:4001/readyz
 #
 # The database is stored in the `data` volume. `docker compose down` keeps the volume, and `down --volumes` deletes it.
+
+# The project's name is part of the volume's name, so the node would start empty if it changed.
+name: quorlite
+
 services:
   quorlite:
     image: quorlite:0.3.0
