@@ -22,8 +22,8 @@ jobs:
            mutations, overload, platforms, python, replicas, robustness, sanitizers, selftest, simulator, simulator_debug,
            soak, upgrade]
     runs-on: ubuntu-24.04
-    # The `platforms` group builds the server for four targets.
-    timeout-minutes: ${{ matrix.group == 'platforms' && 120 || 75 }}
+    # The `platforms` group builds the server for four targets, and `soak` has two tests of 30 minutes.
+    timeout-minutes: ${{ (matrix.group == 'platforms' || matrix.group == 'soak') && 120 || 75 }}
     container:
       image: rust:1.95-bookworm
       options: --privileged --cgroupns=host --init

@@ -1,6 +1,7 @@
-"""Runs three voters and a read replica, to find lost writes and resources that grow while the database does not.
+"""Runs a cluster or a single node, to find lost writes and resources that grow while the database does not.
 
-The test takes 30 minutes, or `SOAK_MINUTES` if that environment variable is set.
+The cluster has three voters and a read replica. Each of the two tests takes 30 minutes, or `SOAK_MINUTES` if that
+environment variable is set.
 
 Clients on every voter send single writes, both kinds of transaction, and reads. The writes have BLOB parameters, and
 the followers forward the reads, so small values arrive in large network buffers. Meanwhile the leader takes encrypted
@@ -8,13 +9,15 @@ backups and archives its log, and the test repeats a cycle: verify the replicas,
 with SIGTERM or SIGKILL. The first node is never restarted, because a restart would hide a leak. The transactions
 also insert rows with text keys, and update full-text indexes and vectors, which the readers search. CDC delivers all
 changes to a webhook, which must receive every increment. Scheduled verifications run between the requested ones, and
-retention deletes the old backups.
+retention deletes the old backups. The single node does the same work, but its clients never pause, and it is killed
+only at the end.
 
 Fails if an acknowledged write is lost or applied twice, a node exits, is blocked or reports corruption, or the log
-archive does not restore the final state. Also fails if the memory, file descriptors or disk usage of the first node
-or the replica grow beyond `GROWTH_MAX` between the second and the last quarter of the run. The first quarter is the
-warmup, in which the caches fill. Prints the kinds of problems that the nodes have reported, and draws the first node's
-resources in `target/soak.svg`. docs/internals/testing.md explains the problems that are expected.
+archive does not restore the final state. Also fails if the anonymous memory, file descriptors or disk usage of the first
+node or the replica grow beyond `GROWTH_MAX` between the second and the last quarter of the run. The first quarter is
+the warmup, in which the caches fill. Prints the growth of that memory per million writes, and the kinds of problems
+that the nodes have reported. Draws the first node's resources in `target/soak-cluster.svg` or
+`target/soak-single_node.svg`. docs/internals/testing.md explains the problems that are expected.
 """
 
 import collections
@@ -63,12 +66,14 @@ VERIFICATION_INTERVAL_S = 30
 # With two backups and their log, the storage fluctuates by about one backup interval. Without retention, it would double
 # between the second and the last quarter.
 STORAGE_GROWTH_FACTOR_MAX = 1.5
-# Each client pauses between operations, so that the test can run in the background.
+# The clients of the cluster pause between operations, so that its four nodes leave CPU time for other work.
 PAUSE_S = 0.05
 # These limits make the page caches, the idempotency keys and the change log reach their full size during the warmup.
 FLAGS = ["-memory-limit=128MB", "-idempotency-bytes-max=262144", "-changes-bytes-max=33554432", "-extensions=vec"]
+# The resident size would include the pages of the binary, whose eviction hides growth.
+MEMORY = "anonymous memory MB"
 # How much the median of each resource may grow.
-GROWTH_MAX = {"memory MB": 10, "descriptors": 12, "other files MB": 5}
+GROWTH_MAX = {MEMORY: 10, "descriptors": 12, "other files MB": 5}
 # The retained log takes hours to reach its full size, and the WAL grows during each backup, so both have fixed limits.
 PEAK_MAX = {"log MB": 400, "WAL MB": 200, "changes MB": 100}
 # The problems of a node that is blocked, or whose data is corrupt or differs. A restart never causes them.
@@ -109,16 +114,17 @@ TOTALS = "SELECT (SELECT sum(balance) FROM account), (SELECT count(*) FROM note)
 class Client(threading.Thread):
     """Repeats one kind of operation on one node, and counts the outcomes."""
 
-    def __init__(self, node, kind, stop, level=None):
+    def __init__(self, node, kind, stop, pause_s, level=None):
         super().__init__(name=f"{node.name}-{kind}", daemon=True)
         self.session = Session(node, level)
         self.stop = stop
+        self.pause_s = pause_s
         self.completed = 0
         self.failed = 0
         self.violation = None
 
     def run(self):
-        while not self.stop.wait(PAUSE_S):
+        while not self.stop.wait(self.pause_s):
             try:
                 self.run_operation()
                 self.completed += 1
@@ -147,8 +153,8 @@ class Reader(Client):
 class Writer(Client):
     """Increments its own counter in every write, so each acknowledged value proves that the earlier writes exist."""
 
-    def __init__(self, node, kind, stop):
-        super().__init__(node, kind, stop)
+    def __init__(self, node, kind, stop, pause_s):
+        super().__init__(node, kind, stop, pause_s)
         self.kind = kind
         self.value = 0
         # The writes that were sent since `value` was acknowledged. Each may have been applied once.
@@ -256,11 +262,12 @@ class Quarter:
     def __init__(self):
         self.samples = collections.defaultdict(lambda: collections.defaultdict(list))
         self.storage_bytes = []
+        self.write_counts = []
 
     def sample(self, node):
         assert node.is_running(), f"{node.name} exited with {node.process.poll()}: {node.log_tail()}"
         samples = self.samples[node.name]
-        samples["memory MB"].append(node.resident_kib() * 1024 // 10**6)
+        samples[MEMORY].append(round(node.resident_kib("RssAnon") * 1024 / 10**6, 1))
         samples["descriptors"].append(len(os.listdir(f"/proc/{node.process.pid}/fd")))
         with contextlib.suppress(FileNotFoundError):
             log = set(node.data.glob("log/*"))
@@ -278,6 +285,18 @@ class Quarter:
             print(f"  {name}: median {', '.join(cells)}")
 
 
+def print_memory_growth(node, quarters):
+    """Prints how much the median memory of `node` has grown between the second and the last quarter."""
+    second, last = quarters[1], quarters[-1]
+    before_mb, after_mb = (statistics.median(quarter.samples[node.name][MEMORY]) for quarter in (second, last))
+    growth_mb = after_mb - before_mb
+    writes = statistics.median(last.write_counts) - statistics.median(second.write_counts)
+    print(
+        f"{node.name}: anonymous memory grew by {growth_mb:.1f} MB during {writes:,.0f} writes, "
+        f"or by {growth_mb / writes * 10**6:.1f} MB per million writes"
+    )
+
+
 def check_resources(node, quarters):
     """Fails if a resource of `node` has grown after the warmup, or has exceeded its fixed limit."""
     samples = [quarter.samples[node.name] for quarter in quarters]
@@ -285,7 +304,7 @@ def check_resources(node, quarters):
     for what, limit in GROWTH_MAX.items():
         growth = statistics.median(samples[-1][what]) - statistics.median(samples[1][what])
         if growth > limit:
-            excesses.append(f"{what} grew by {growth}, but the limit is {limit}")
+            excesses.append(f"{what} grew by {growth:g}, but the limit is {limit}")
     for what, limit in PEAK_MAX.items():
         peak = max(value for quarter in samples for value in quarter[what])
         if peak > limit:
@@ -299,11 +318,10 @@ def check_retention(quarters):
     assert last <= STORAGE_GROWTH_FACTOR_MAX * second, f"the backups grew from {second} to {last} bytes"
 
 
-def draw_resources(node, quarters, minutes):
+def draw_resources(node, quarters, minutes, path):
     """Draws the samples of `node`. They are evenly spaced, apart from the pauses for the restarts."""
     names = quarters[0].samples[node.name]
     series = {name: [value for quarter in quarters for value in quarter.samples[node.name][name]] for name in names}
-    path = ROOT / "target" / "soak.svg"
     path.parent.mkdir(exist_ok=True)
     path.write_text(format_time_series("The resources of a node that is never restarted", series, minutes))
 
@@ -368,11 +386,13 @@ def check_restore(cluster, config, writers):
         check_counters(node, writers)
 
 
-def test_soak(make_cluster, quorlited, scale, request):
+@pytest.mark.parametrize("topology", ["cluster", "single_node"])
+def test_soak(topology, make_cluster, quorlited, scale, request):
+    is_cluster = topology == "cluster"
     duration_s = scale(MINUTES * 60, short=10)
     cycles_per_quarter = max(1, duration_s // CYCLE_S // 4)
     flags = [*FLAGS, f"-content-hash-interval={scale(VERIFICATION_INTERVAL_S, short=2)}s"]
-    cluster = make_cluster(flags=flags)
+    cluster = make_cluster(3 if is_cluster else 1, flags=flags)
     key = cluster.directory / "backup.key"
     storage = cluster.directory / "storage"
     output(quorlited, "backup", "key", key)
@@ -387,16 +407,25 @@ def test_soak(make_cluster, quorlited, scale, request):
         node.flags += ["-auto-backup", config, "-cdc-config", f"http://127.0.0.1:{webhook.server_port}/"]
     cluster.start(TIMEOUT_S)
     voters = list(cluster.nodes)
-    (replica,) = make_cluster(1, flags=[*flags, "-raft-non-voter", "-join", voters[0].raft_addr]).nodes
-    replica.name = "replica"
-    cluster.nodes.append(replica.start())
-    replica.wait_ready(TIMEOUT_S)
+    replicas = []
+    if is_cluster:
+        (replica,) = make_cluster(1, flags=[*flags, "-raft-non-voter", "-join", voters[0].raft_addr]).nodes
+        replica.name = "replica"
+        cluster.nodes.append(replica.start())
+        replica.wait_ready(TIMEOUT_S)
+        replicas.append(replica)
+    never_restarted = [voters[0], *replicas]
 
     stop = threading.Event()
     request.addfinalizer(stop.set)
     kinds = ("autocommit", "IMMEDIATE", "CONCURRENT")
-    writers = [Writer(node, kind, stop) for node in voters for kind in kinds]
-    clients = [*writers, *(Reader(node, "reads", stop) for node in voters), Reader(replica, "reads", stop, "none")]
+    pause_s = PAUSE_S if is_cluster else 0
+    writers = [Writer(node, kind, stop, pause_s) for node in voters for kind in kinds]
+    clients = [
+        *writers,
+        *(Reader(node, "reads", stop, pause_s) for node in voters),
+        *(Reader(node, "reads", stop, pause_s, "none") for node in replicas),
+    ]
     cluster.leader().execute(*SCHEMA, *(["INSERT INTO counter VALUES(?, 0, NULL)", writer.name] for writer in writers))
     cluster.leader().execute(
         "INSERT INTO position SELECT client, '[0, 0]' FROM counter WHERE client NOT LIKE '%autocommit'"
@@ -413,14 +442,16 @@ def test_soak(make_cluster, quorlited, scale, request):
         for cycle in itertools.islice(cycles, cycles_per_quarter):
             verify(cluster)
             check_backup(cluster, writers)
-            restart(cluster, cycle)
+            if is_cluster:
+                restart(cluster, cycle)
             check_progress(clients)
             cycle_end = began + duration_s * cycle / (4 * cycles_per_quarter)
             while True:
                 for node in cluster.nodes:
                     quarter.sample(node)
                 quarter.storage_bytes.append(disk_usage(storage.rglob("*")))
-                verified_indexes.add(replica.status("store.divergence.verification.index"))
+                quarter.write_counts.append(sum(writer.completed for writer in writers))
+                verified_indexes.add(never_restarted[-1].status("store.divergence.verification.index"))
                 if time.monotonic() >= cycle_end:
                     break
                 time.sleep(SAMPLE_INTERVAL_S)
@@ -438,7 +469,9 @@ def test_soak(make_cluster, quorlited, scale, request):
             raise client.violation
         print(f"{client.name}: {client.completed} completed, {client.failed} failed")
     print_log_summary(cluster.nodes)
-    draw_resources(voters[0], quarters, duration_s / 60)
+    draw_resources(voters[0], quarters, duration_s / 60, ROOT / "target" / f"soak-{topology}.svg")
+    for node in never_restarted:
+        print_memory_growth(node, quarters)
     check_problems(cluster.nodes)
     print(cluster.check_equal())
     for node in cluster.nodes:
@@ -446,7 +479,11 @@ def test_soak(make_cluster, quorlited, scale, request):
         check_not_repaired(node)
     check_delivery(webhook, writers)
     check_restore(cluster, config, writers)
-    for node in (voters[0], replica):
+    if not is_cluster:
+        voters[0].kill()
+        voters[0].start().wait_ready(TIMEOUT_S)
+        check_counters(voters[0], writers)
+    for node in never_restarted:
         check_resources(node, quarters)
     # A short run consists of little else than its restarts.
     if duration_s >= 4 * CYCLE_S:
