@@ -15,7 +15,14 @@ import { formatRows } from "../src/query/export";
 import { parameterNames, inferredType, parseValue } from "../src/query/parameters";
 import { parseTime, toTimeSeries } from "../src/query/series";
 import { describeRisk } from "../src/query/risks";
-import { droppedTable, statementAt, isRead, isUnfilteredWrite, splitStatements } from "../src/query/statements";
+import {
+  droppedTable,
+  statementAt,
+  isRead,
+  isUnfilteredWrite,
+  shortenColumnList,
+  splitStatements,
+} from "../src/query/statements";
 import { followSystemTheme, toggleTheme } from "../src/ui/theme";
 import { computePoint } from "../src/cluster/points";
 
@@ -454,6 +461,19 @@ test("a time in a gap moves to the closest bound of a range, with its microsecon
   assert.equal(findClosestRestorableTime([], 0), null);
 });
 
+test("only a long column list of the outermost SELECT is shortened", () => {
+  const columns = '"pet"."id", "pet"."from", "pet"."nick"';
+  for (const [sql, expected] of [
+    [`SELECT ${columns} FROM "pet" WHERE "pet"."id" = ?`, 'SELECT … FROM "pet" WHERE "pet"."id" = ?'],
+    [`select distinct ${columns} from pet`, "select distinct … from pet"],
+    [`SELECT (SELECT max(id) FROM toy), a IS DISTINCT FROM b, ${columns} FROM pet`, "SELECT … FROM pet"],
+    [`INSERT INTO old SELECT ${columns} FROM pet`, "INSERT INTO old SELECT … FROM pet"],
+  ] as const)
+    assert.equal(shortenColumnList(sql), expected);
+  for (const sql of ["SELECT count(*) FROM pet", `SELECT ${columns}`, `DELETE FROM pet RETURNING ${columns}`])
+    assert.equal(shortenColumnList(sql), sql);
+});
+
 test("the last backup is described by its age, or as missing", () => {
   const node = { uptime: "1s", current_time: "2026-12-01T12:00:00Z" };
   const [never, earlier] = ["0001-01-01T00:00:00Z", "2026-12-01T09:00:00Z"];
@@ -463,7 +483,7 @@ test("the last backup is described by its age, or as missing", () => {
     [{ last_backup_time: earlier }, "Last backup downloaded 3 h ago"],
     [{ auto_backups: { last_upload_time: never, archive: { recoverable_until: null } } }, "No backup yet"],
     [{ auto_backups: { last_upload_time: earlier } }, "Last backup 3 h ago"],
-    [{ auto_backups: { last_upload_time: never, archive } }, "No scheduled backup yet, log archived 2 s ago"],
+    [{ auto_backups: { last_upload_time: never, archive } }, "Initial backup stored, log archived 2 s ago"],
   ] as const)
     assert.equal(describeLastBackup({ node, ...fields }, "voter"), expected);
   assert.match(describeLastBackup({ node }, "replica"), /voter's console/);

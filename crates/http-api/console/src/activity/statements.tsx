@@ -7,7 +7,7 @@ import { hasPermission, members } from "../cluster/state";
 import { formatCount, formatLatency, formatList, pluralize } from "../format";
 import { openInEditor } from "../query/page";
 import { Plan } from "../query/result";
-import { splitStatements } from "../query/statements";
+import { shortenColumnList, splitStatements } from "../query/statements";
 import { copyToClipboard } from "../ui/copy";
 import { confirmation } from "../ui/dialog";
 import { ActivityProblems, MEMBER_TIMEOUT, type MemberResponse, MissingPermission, useActivity } from "./members";
@@ -115,7 +115,7 @@ function StatementTable({
                     aria-expanded={statement.id === openId}
                     onClick={() => setOpenId(statement.id === openId ? "" : statement.id)}
                   >
-                    <code>{statement.sql}</code>
+                    <code>{statement.id === openId ? statement.sql : shortenColumnList(statement.sql)}</code>
                   </button>
                 </td>
                 {COLUMNS.map(({ field, label, format }) => (

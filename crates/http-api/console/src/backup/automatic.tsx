@@ -220,6 +220,8 @@ export function AutomaticBackups({
         <p class="soft">
           {listing.backups.length > 0 ? pluralize(listing.backups.length, "backup") : "There is no backup"} at{" "}
           {listing.destination}.
+          {listing.backups.some((backup) => backup.kind === "extra") &&
+            " The leader takes an extra backup when a restore would need one, e.g. as the start of the log archive."}
         </p>
       )}
       {listing?.histories.map((history) => (

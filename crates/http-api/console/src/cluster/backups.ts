@@ -21,5 +21,6 @@ export function describeLastBackup(status: BackupStatus, role: "voter" | "replic
   const uploaded = formatAge(automatic.last_upload_time);
   const archived = formatAge((automatic.archive as { recoverable_until?: string } | undefined)?.recoverable_until);
   if (!archived) return uploaded ? `Last backup ${uploaded}` : "No backup yet";
-  return `${uploaded ? `Last backup ${uploaded}` : "No scheduled backup yet"}, log archived ${archived}`;
+  // The status omits the extra backup with which a log archive begins.
+  return `${uploaded ? `Last backup ${uploaded}` : "Initial backup stored"}, log archived ${archived}`;
 }

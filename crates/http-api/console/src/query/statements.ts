@@ -126,6 +126,29 @@ export function isUnfilteredWrite(part: ParsedStatement): boolean {
   return true;
 }
 
+/** A longer column list would push the table's name out of a one-line summary. */
+const COLUMN_LIST_LENGTH_MAX = 24;
+
+/** Replaces a long column list of the outermost SELECT with `…`, because an ORM lists every column in every query. */
+export function shortenColumnList(sql: string): string {
+  let depth = 0;
+  let listStart: number | undefined;
+  let previous = "";
+  for (const token of tokenize(sql)) {
+    if (token.kind === "open") depth++;
+    if (token.kind === "close") depth--;
+    const word = depth === 0 ? token.text.toUpperCase() : "";
+    if (word === "SELECT" || (word === "DISTINCT" && previous === "SELECT")) listStart = token.to;
+    // `IS DISTINCT FROM` is an operator.
+    if (word === "FROM" && previous !== "DISTINCT" && listStart !== undefined) {
+      const isLong = token.from - listStart > COLUMN_LIST_LENGTH_MAX;
+      return isLong ? `${sql.slice(0, listStart)} … ${sql.slice(token.from)}` : sql;
+    }
+    previous = word;
+  }
+  return sql;
+}
+
 /** Returns the statement at a text offset, or the last statement if the offset is past the end. */
 export function statementAt(parts: ParsedStatement[], offset: number): ParsedStatement | undefined {
   return parts.find((part) => offset <= part.to + 1) ?? parts.at(-1);

@@ -69,7 +69,8 @@ export const activity = {
     });
     await page.getByRole("link", { name: "Statements", exact: true }).click();
     const table = page.getByRole("table", { name: "Statements" });
-    await table.getByRole("button", { name: "SELECT name AS long_" }).click();
+    await table.getByRole("button", { name: "SELECT … FROM sqlite_schema WHERE type = ? ORDER BY name" }).click();
+    await table.getByRole("button", { name: "SELECT name AS long_" }).waitFor();
     await page.getByRole("group", { name: "Plan" }).waitFor();
     assert.equal(await table.getByRole("row").nth(1).getByRole("cell").count(), 8);
     for (const width of [390, 360, 320]) {

@@ -162,6 +162,7 @@ export const backup = {
     assert.deepEqual(await page.locator(".automatic th").allTextContents(), ["Time", "Kind", "Size"]);
     await page.getByLabel("Show names").check();
     await page.getByRole("row").filter({ hasText: "main.sqlite" }).getByText("requested").waitFor();
+    await page.getByText("The leader takes an extra backup when").waitFor();
     await page.getByText("Restorable from").waitFor();
     await page.getByRole("button", { name: "Verify latest" }).click();
     await page.getByText("The restore drill passed").waitFor();

@@ -61,6 +61,31 @@ export const cluster = {
     page.check();
   },
 
+  "cluster page keeps each legend inside its chart": async ({ nodes, leader, open }) => {
+    const page = await open(nodes[await leader()], { viewport: { width: 1280, height: 900 } });
+    await page.route(/\/metrics/, async (route) => {
+      const text = await (await route.fetch()).text();
+      await route.fulfill({ body: text.replace(/^(quorlite_raft_follower_lag_entries\{\w+=")/gm, "$1database") });
+    });
+    await page.reload();
+    await page
+      .locator("figcaption")
+      .getByText(/database\w\w/)
+      .nth(1)
+      .waitFor();
+    for (const width of [800, 1024, 1280, 1440]) {
+      await page.setViewportSize({ width, height: 900 });
+      const overflowing = await page
+        .locator("figcaption")
+        .evaluateAll((legends) =>
+          legends.filter((legend) => legend.scrollWidth > legend.clientWidth).map((legend) => legend.textContent),
+        );
+      assert.deepEqual(overflowing, [], `at ${width} px`);
+    }
+    await page.unrouteAll({ behavior: "wait" });
+    page.check();
+  },
+
   "cluster page labels the lag axis at any width": async ({ nodes, leader, open }) => {
     const page = await open(nodes[await leader()]);
     const axis = page.getByRole("columnheader", { name: "entries behind" });
