@@ -245,6 +245,8 @@ impl MembershipChanges {
         } else {
             Some(self.node.execution_lock.lock().await)
         };
+        // Preparing the removal restarts the running write, which a rejected request must not do.
+        self.check_removal(id, policy).await?;
         let term = self.prepare_removal(id.0).await?;
         self.check_removal(id, policy).await?;
         self.commit_removal(id.0, term).await
@@ -454,9 +456,10 @@ impl MembershipChanges {
             Some(guard)
         };
         let prepare = async {
-            self.check_removal(member.peer.id, RemovalPolicy::PreserveQuorum)
-                .await?;
-            self.prepare_removal(id).await
+            let check = || self.check_removal(member.peer.id, RemovalPolicy::PreserveQuorum);
+            check().await?;
+            let term = self.prepare_removal(id).await?;
+            check().await.map(|()| term)
         };
         let removed = match prepare.await {
             Ok(_) if self.node.links.find(id).and_then(|link| link.status.responded_at()) >= Some(chosen_at) => return,
