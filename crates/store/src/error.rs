@@ -272,6 +272,9 @@ pub enum MembershipError {
     /// A membership change was rejected.
     #[error("{0}")]
     Rejected(String),
+    /// A membership change was not appended, because another change came between its check and its proposal.
+    #[error("the membership was changed concurrently; check the current members and try again")]
+    ConcurrentChange,
     /// No member has the given name.
     #[error("node not found in cluster")]
     UnknownNode,

@@ -1,7 +1,8 @@
 //! Converts openraft's errors to the store's [`Error`].
 
 use openraft::errors::{
-    ChangeMembershipError, ClientWriteError, Fatal, ForwardReason, ForwardToLeader, InitializeError, RaftError,
+    ChangeMembershipError, ClientWriteError, Fatal, ForwardReason, ForwardToLeader, InitializeError,
+    PreconditionFailed, RaftError,
 };
 use openraft::type_config::alias::ChangeMembershipErrorOf;
 
@@ -38,6 +39,9 @@ pub(super) fn convert_write_error(error: RaftError<TypeConfig, ClientWriteError<
         RaftError::APIError(ClientWriteError::ChangeMembershipError(error)) => {
             Error::Membership(MembershipError::Rejected(describe_rejection(&error)))
         }
+        RaftError::APIError(ClientWriteError::PreconditionFailed(
+            PreconditionFailed::LastMembershipLogIdMismatch { .. },
+        )) => Error::Membership(MembershipError::ConcurrentChange),
         RaftError::APIError(ClientWriteError::PreconditionFailed(_)) => Error::Membership(MembershipError::Rejected(
             "the Raft log changed while the request was being processed; try again".to_owned(),
         )),

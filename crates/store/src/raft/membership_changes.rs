@@ -34,12 +34,12 @@ use crate::executor::Executor;
 use crate::health::blocked::BlockedEntry;
 use crate::health::rules;
 use crate::member::{AddMemberOutcome, ClusterMember, Leadership, MemberKind, NodeId, Peer, RemovalPolicy};
-use crate::raft::control;
 use crate::raft::errors::{convert_initialize_error, convert_write_error};
 use crate::raft::membership::{cluster_id, is_openraft_leader, match_index, peer};
 use crate::raft::node::{Raft, RaftNode};
 use crate::raft::proposal::{MemberRecord, Membership, RaftMetrics, TypeConfig};
 use crate::raft::read::index::ReadIndexes;
+use crate::raft::{ClusterMembership, control};
 
 #[cfg(test)]
 mod tests;
@@ -149,7 +149,7 @@ impl MembershipChanges {
         let prepared = tokio::time::timeout(self.node.timeouts.stall, prepare).await;
         let (_executing, term) = prepared.map_err(|_| JOIN_POSTPONED_ERROR)??;
         for id in &conflicting {
-            self.commit_removal(*id, term).await?;
+            self.commit_removal(*id, term, None).await?;
         }
         info!(node = %peer, voter, "adding node");
         let record = MemberRecord {
@@ -158,8 +158,11 @@ impl MembershipChanges {
             voter,
             cluster: cluster_id(&membership),
         };
-        self.change_membership(ChangeMembers::AddNodes(BTreeMap::from([(peer.id.0, record)])), None)
-            .await?;
+        self.change_membership(
+            ChangeMembers::AddNodes(BTreeMap::from([(peer.id.0, record)])),
+            Vec::new(),
+        )
+        .await?;
         Ok(if conflicting.is_empty() {
             AddMemberOutcome::Added
         } else {
@@ -219,7 +222,7 @@ impl MembershipChanges {
                 .with_metrics(|metrics| cluster_id(metrics.membership_config.membership())),
         };
         let nodes = BTreeMap::from([(peer.id.0, record)]);
-        self.change_membership(ChangeMembers::SetNodes(nodes), None).await
+        self.change_membership(ChangeMembers::SetNodes(nodes), Vec::new()).await
     }
 
     /// Checks that `policy` allows the removal of the member `id`, and that it is not the last voter.
@@ -248,8 +251,15 @@ impl MembershipChanges {
         // Preparing the removal restarts the running write, which a rejected request must not do.
         self.check_removal(id, policy).await?;
         let term = self.prepare_removal(id.0).await?;
-        self.check_removal(id, policy).await?;
-        self.commit_removal(id.0, term).await
+        loop {
+            // Two removals that each preserve the quorum can destroy it together.
+            let checked = (policy == RemovalPolicy::PreserveQuorum).then(|| self.node.membership());
+            self.check_removal(id, policy).await?;
+            match self.commit_removal(id.0, term, checked).await {
+                Err(Error::Membership(MembershipError::ConcurrentChange)) => {}
+                result => return result,
+            }
+        }
     }
 
     /// If the member `id` is a voter or is joining as one, waits until this leader durably has every result of that
@@ -297,8 +307,14 @@ impl MembershipChanges {
         }
     }
 
-    /// Removes the member `id`. `term` is the result of [`Self::prepare_removal`].
-    async fn commit_removal(&self, id: u64, term: Option<u64>) -> Result<(), Error> {
+    /// Removes the member `id`. `term` is the result of [`Self::prepare_removal`]. If the removal was `checked`
+    /// against a membership that is no longer the latest, returns [`MembershipError::ConcurrentChange`].
+    async fn commit_removal(
+        &self,
+        id: u64,
+        term: Option<u64>,
+        checked: Option<ClusterMembership>,
+    ) -> Result<(), Error> {
         self.node.require_leadership(Leadership::Active)?;
         let membership = self.node.membership();
         if !membership.contains(id) {
@@ -310,7 +326,14 @@ impl MembershipChanges {
         } else {
             ChangeMembers::RemoveNodes(BTreeSet::from([id]))
         };
-        self.change_membership(change, term).await
+        let same_term = term.map(|term| Precondition::CommittedLeaderId {
+            committed_leader_id: term.into(),
+        });
+        let same_membership = checked.map(|checked| Precondition::LastMembershipLogId {
+            last_membership_log_id: *checked.0.log_id(),
+        });
+        let preconditions = same_term.into_iter().chain(same_membership).collect();
+        self.change_membership(change, preconditions).await
     }
 
     /// Returns whether this node (`me`) is the leader, no membership change is running, and
@@ -373,27 +396,27 @@ impl MembershipChanges {
                 "promoting node to voter"
             );
             let promotion = ChangeMembers::AddVoterIds(BTreeSet::from([id]));
-            if let Err(error) = self.change_membership(promotion, None).await {
+            if let Err(error) = self.change_membership(promotion, Vec::new()).await {
                 warn!(%error, "could not promote node, will retry");
             }
         }
     }
 
     /// Changes the membership after any change in progress has finished, and waits up to the stall timeout
-    /// for the commit. If `term` is set, the change is appended only in that term.
+    /// for the commit. The change is appended only if the `preconditions` hold.
     ///
     /// The change runs in its own task, which holds the membership lock even if the caller is canceled.
     async fn change_membership(
         &self,
         change: ChangeMembers<u64, MemberRecord>,
-        term: Option<u64>,
+        preconditions: Vec<Precondition<TypeConfig>>,
     ) -> Result<(), Error> {
         let timeout = self.node.timeouts.stall;
         let changing = tokio::spawn(change_membership_under_lock(
             self.node.raft.clone(),
             self.lock.clone(),
             change,
-            term,
+            preconditions,
             timeout,
         ));
         match tokio::time::timeout(timeout, changing).await {
@@ -439,9 +462,10 @@ impl MembershipChanges {
     }
 
     /// Removes the unreachable member `name`, which was chosen by [`Self::find_member_to_reap`]. Does nothing if the
-    /// member responds in the meantime, or if it is a read replica and the running write does not end soon.
-    pub(crate) async fn reap_member(&self, name: &str) {
-        let mut members = self.node.membership().members().into_iter();
+    /// member responds in the meantime, if the `membership` from before that choice is no longer the latest, or if the
+    /// member is a read replica and the running write does not end soon.
+    pub(crate) async fn reap_member(&self, name: &str, membership: ClusterMembership) {
+        let mut members = membership.members().into_iter();
         let Some(member) = members.find(|member| member.peer.name == name) else {
             return;
         };
@@ -463,7 +487,7 @@ impl MembershipChanges {
         };
         let removed = match prepare.await {
             Ok(_) if self.node.links.find(id).and_then(|link| link.status.responded_at()) >= Some(chosen_at) => return,
-            Ok(term) => self.commit_removal(id, term).await,
+            Ok(term) => self.commit_removal(id, term, Some(membership)).await,
             Err(error) => Err(error),
         };
         match removed {
@@ -471,6 +495,7 @@ impl MembershipChanges {
                 self.reaps.ok.inc();
                 info!(node = %name, "removed unreachable member");
             }
+            Err(Error::Membership(MembershipError::ConcurrentChange)) => {}
             Err(error) => {
                 self.reaps.failed.inc();
                 warn!(node = %name, %error, "could not remove unreachable member, will retry");
@@ -503,7 +528,7 @@ async fn change_membership_under_lock(
     raft: Raft,
     membership_lock: Arc<Semaphore>,
     change: ChangeMembers<u64, MemberRecord>,
-    term: Option<u64>,
+    preconditions: Vec<Precondition<TypeConfig>>,
     timeout: Duration,
 ) -> Result<(), Error> {
     let _permit = membership_lock
@@ -518,7 +543,7 @@ async fn change_membership_under_lock(
         if !may_change_membership(&raft.metrics().borrow_watched()) {
             return Err(Error::NotLeader { leader: None });
         }
-        let Err(error) = commit_membership_change(&raft, change.clone(), term).await else {
+        let Err(error) = commit_membership_change(&raft, change.clone(), preconditions.clone()).await else {
             return Ok(());
         };
         // An earlier leader's change, or this leader's first entry, may not be committed yet. Nothing was appended, so
@@ -543,7 +568,7 @@ async fn change_membership_under_lock(
 async fn commit_membership_change(
     raft: &Raft,
     change: ChangeMembers<u64, MemberRecord>,
-    term: Option<u64>,
+    preconditions: Vec<Precondition<TypeConfig>>,
 ) -> Result<(), RaftError<TypeConfig, ClientWriteError<TypeConfig>>> {
     let before = raft.metrics().borrow_watched().clone();
     let is_committed = |now: &RaftMetrics| {
@@ -551,13 +576,10 @@ async fn commit_membership_change(
         committed > *before.membership_config.log_id()
             && committed.is_some_and(|id| id.leader_id.term == before.current_term)
     };
-    let precondition = term.map(|term| Precondition::CommittedLeaderId {
-        committed_leader_id: term.into(),
-    });
     let wait = raft.wait(None);
     let response = tokio::select! {
         biased;
-        response = raft.change_membership_if(change, false, precondition) => response?,
+        response = raft.change_membership_if(change, false, preconditions) => response?,
         Ok(_) = wait.metrics(is_committed, "membership change") => return Ok(()),
     };
     // openraft can also respond before it updates its metrics, from which this node reads the membership. The wait

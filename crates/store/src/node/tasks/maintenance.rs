@@ -202,12 +202,12 @@ impl Maintenance {
         slots
             .snapshot
             .spawn_if_idle(compaction.checkpoint_and_snapshot(can_snapshot));
-        self.start_membership_change();
+        self.start_membership_change(status);
     }
 
     /// Updates this node's address or promotes a learner, or else removes a member that has been unreachable for longer
     /// than the reap timeout.
-    fn start_membership_change(&mut self) {
+    fn start_membership_change(&mut self, status: &RaftStatus) {
         let changes = self.membership_changes.clone();
         let slot = &mut self.slots.membership_change;
         let downtime = |id| self.downtimes.downtime_for_leader(id);
@@ -215,7 +215,8 @@ impl Maintenance {
             let peer = self.peer.clone();
             slot.spawn_if_idle(async move { changes.run_pending_change(&peer).await });
         } else if let Some(name) = changes.find_member_to_reap(self.reap_timeouts, downtime) {
-            slot.spawn_if_idle(async move { changes.reap_member(&name).await });
+            let membership = status.membership.clone();
+            slot.spawn_if_idle(async move { changes.reap_member(&name, membership).await });
         }
     }
 }
