@@ -36,9 +36,9 @@ impl Handover {
     }
 
     /// Transfers leadership to the voter named `target`, or to the best voter if `target` is `None`, and waits for that
-    /// voter to take over. The voters' priorities do not undo such a transfer. If the voter makes no progress, this node
-    /// steps down, and the other voters hold an election. The transfer first waits briefly for the transaction that
-    /// holds the write lock.
+    /// voter to take over. The voters' priorities do not undo such a transfer while this node is a member. If the voter
+    /// makes no progress, this node steps down, and the other voters hold an election. The transfer first waits briefly
+    /// for the transaction that holds the write lock.
     ///
     /// # Errors
     ///

@@ -34,6 +34,7 @@ use crate::executor::Executor;
 use crate::health::blocked::BlockedEntry;
 use crate::health::rules;
 use crate::member::{AddMemberOutcome, ClusterMember, Leadership, MemberKind, NodeId, Peer, RemovalPolicy};
+use crate::raft::election::transfer::LeadershipTransfers;
 use crate::raft::errors::{convert_initialize_error, convert_write_error};
 use crate::raft::membership::{cluster_id, is_openraft_leader, match_index, peer};
 use crate::raft::node::{Raft, RaftNode};
@@ -67,6 +68,7 @@ const JOIN_POSTPONED_ERROR: Error = Error::Overloaded("a write or another join i
 pub(crate) struct MembershipChanges {
     node: Arc<RaftNode>,
     reads: Arc<ReadIndexes>,
+    transfers: Arc<LeadershipTransfers>,
     executor: Executor,
     /// Serializes membership changes.
     lock: Arc<Semaphore>,
@@ -74,10 +76,17 @@ pub(crate) struct MembershipChanges {
 }
 
 impl MembershipChanges {
-    pub(super) fn new(node: Arc<RaftNode>, reads: Arc<ReadIndexes>, executor: Executor, registry: &Registry) -> Self {
+    pub(super) fn new(
+        node: Arc<RaftNode>,
+        reads: Arc<ReadIndexes>,
+        transfers: Arc<LeadershipTransfers>,
+        executor: Executor,
+        registry: &Registry,
+    ) -> Self {
         Self {
             node,
             reads,
+            transfers,
             executor,
             lock: Arc::new(Semaphore::new(1)),
             reaps: ReapMetrics::register(registry),
@@ -412,13 +421,14 @@ impl MembershipChanges {
         preconditions: Vec<Precondition<TypeConfig>>,
     ) -> Result<(), Error> {
         let timeout = self.node.timeouts.stall;
-        let changing = tokio::spawn(change_membership_under_lock(
-            self.node.raft.clone(),
-            self.lock.clone(),
-            change,
-            preconditions,
-            timeout,
-        ));
+        let (raft, lock, transfers) = (self.node.raft.clone(), self.lock.clone(), self.transfers.clone());
+        let changing = tokio::spawn(async move {
+            let permit = lock.acquire().await;
+            let _permit = permit.map_err(|error| Error::Stopped(error.to_string()))?;
+            let changed = change_membership_under_lock(raft, change, preconditions, timeout).await;
+            transfers.forget_removed_leader();
+            changed
+        });
         match tokio::time::timeout(timeout, changing).await {
             Ok(Ok(changed)) => changed.map_err(|error| self.node.attribute_to_quarantine(error)),
             Ok(Err(error)) => Err(Error::Stopped(error.to_string())),
@@ -523,18 +533,13 @@ impl ReapMetrics {
     }
 }
 
-/// Performs one membership change under `membership_lock`.
+/// Performs one membership change. The caller must hold the membership lock.
 async fn change_membership_under_lock(
     raft: Raft,
-    membership_lock: Arc<Semaphore>,
     change: ChangeMembers<u64, MemberRecord>,
     preconditions: Vec<Precondition<TypeConfig>>,
     timeout: Duration,
 ) -> Result<(), Error> {
-    let _permit = membership_lock
-        .acquire()
-        .await
-        .map_err(|e| Error::Stopped(e.to_string()))?;
     let deadline = Instant::now() + timeout;
     loop {
         // A node that is being removed can still be elected, so that it can commit its own removal. Requesting a

@@ -167,6 +167,7 @@ impl Consensus {
             membership: Arc::new(MembershipChanges::new(
                 node.clone(),
                 reads.clone(),
+                transfers.clone(),
                 parts.executor.clone(),
                 &environment.metrics,
             )),

@@ -74,6 +74,7 @@ impl From<Defect> for TransferReason {
 impl TransferReason {
     pub(crate) fn kind(self) -> TransferKind {
         match self {
+            // The successor must not hand back by priority before it has carried out a removal.
             Self::Manual | Self::Removal => TransferKind::Manual,
             Self::Shutdown | Self::Removed | Self::Resync | Self::Problem(_) => TransferKind::Necessary,
             Self::Priority { .. } => TransferKind::Optional,

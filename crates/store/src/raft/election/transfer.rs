@@ -7,7 +7,6 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use openraft::raft::TransferLeaderRequest;
@@ -18,6 +17,7 @@ use tracing::info;
 use crate::error::{Error, MembershipError};
 use crate::health::rules::{self, Defect};
 use crate::member::{Leadership, Peer};
+use crate::raft::codec::VoteMessage;
 use crate::raft::election::successor;
 use crate::raft::election::successor::TransferReason;
 use crate::raft::membership;
@@ -54,8 +54,8 @@ pub(crate) struct LeadershipTransfers {
     /// Shared with the network, which adds the kind and the reason to openraft's announcement.
     last: Arc<Mutex<LeadershipTransfer>>,
     pending: Mutex<Option<PendingTransfer>>,
-    /// The last term whose leader reported that an operator ended it, or 0.
-    manually_ended_term: AtomicU64,
+    /// The last leadership that an operator has ended, until its leader is removed.
+    manually_ended: Mutex<Option<VoteMessage>>,
 }
 
 impl LeadershipTransfers {
@@ -64,7 +64,7 @@ impl LeadershipTransfers {
             node,
             last,
             pending: Mutex::default(),
-            manually_ended_term: AtomicU64::new(0),
+            manually_ended: Mutex::default(),
         }
     }
 
@@ -256,8 +256,16 @@ impl LeadershipTransfers {
     /// Returns whether an operator has transferred leadership, and no other node has been the leader since. If this node
     /// is the leader, it is then the result of that transfer.
     pub(crate) fn follows_manual_transfer(&self) -> bool {
-        let term = self.manually_ended_term.load(Ordering::Relaxed);
-        term > 0 && self.node.last_leader_contact().term <= term
+        let ended = *self.manually_ended.lock();
+        ended.is_some_and(|ended| self.node.last_leader_contact().term <= ended.term)
+    }
+
+    /// Lets priorities apply again if the leader that gave way in a manual transfer is no longer a member. Must be called
+    /// after each membership change, because that node can join again with the same identity.
+    pub(in crate::raft) fn forget_removed_leader(&self) {
+        let membership = self.node.membership();
+        let mut ended = self.manually_ended.lock();
+        ended.take_if(|ended| !membership.contains(ended.node));
     }
 
     /// Returns whether this node has started to transfer leadership in a term after `term`.
@@ -307,7 +315,10 @@ impl LeadershipTransfers {
         if message.kind() == TransferKind::Manual
             && let Some(from) = message.from
         {
-            self.manually_ended_term.fetch_max(from.term, Ordering::Relaxed);
+            let mut ended = self.manually_ended.lock();
+            if ended.is_none_or(|ended| ended.term < from.term) {
+                *ended = Some(from);
+            }
         }
         let request = TransferLeaderRequest::try_from(message)?;
         let response = self.node.raft.handle_transfer_leader(request).await;
