@@ -889,6 +889,7 @@ paths:
       description: >-
         A voter is removed only while another node is the leader and has applied all writes, even with `force`, because
         the voter may have the only copy of a result. The leader first transfers leadership to a voter that is up to date.
+        Its removal is rejected if the other voters cannot keep up with the writes.
       operationId: remove
       parameters:
         - name: force
@@ -1338,7 +1339,8 @@ paths:
       summary: Replace this node's database with a copy from the leader
       description: >-
         If this node is the leader, it first transfers leadership, and then receives its successor's data. The request is
-        rejected unless another node is or becomes the leader, and has applied all writes.
+        rejected unless another node is or becomes the leader, and has applied all writes. A leader also rejects it if the
+        other voters cannot keep up with the writes.
       operationId: resync
       responses:
         "200":

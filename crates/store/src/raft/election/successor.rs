@@ -15,6 +15,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::Instant;
 
+use crate::error::MembershipError;
 use crate::health::condition::Condition;
 use crate::health::report::{Fitness, HealthReport};
 use crate::health::rules::{self, Defect, HandoverCause};
@@ -33,6 +34,9 @@ pub(crate) const PROBATION_TIME: Duration = Duration::from_secs(60);
 /// How long a voter that is up to date may take to fsync and apply the committed entries, in addition to its latency.
 /// This is twice the supported duration of an fsync.
 const APPLY_LAG_MAX: Duration = Duration::from_secs(1);
+
+/// The longest lag of a successor that is accepted for a removal or a resync. Writes stop until it has caught up.
+const HANDOVER_LAG_MAX: Duration = Duration::from_secs(4);
 
 /// Why a leader should give way, most serious first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -250,27 +254,42 @@ pub(in crate::raft) async fn find_successor(
     None
 }
 
-/// Waits until an eligible voter is up to date. Returns false once no such voter makes progress.
+/// Waits until an eligible voter is up to date. Fails once no such voter makes progress.
 ///
 /// The leader keeps accepting writes, so it waits in rounds (Raft dissertation, §4.2.1). Under a load that no voter can
-/// keep up with, the rounds stop getting shorter, and waiting any longer would not help.
-pub(in crate::raft) async fn wait_for_up_to_date_voter(node: &RaftNode, reason: TransferReason) -> bool {
+/// keep up with, the rounds stop getting shorter, and waiting any longer would not help. A last round then measures
+/// whether a transfer would stop writes for too long.
+pub(super) async fn wait_for_up_to_date_voter(node: &RaftNode, reason: TransferReason) -> Result<(), MembershipError> {
     let mut previous_lag = Duration::MAX;
     loop {
         let started_at = Instant::now();
-        if !wait_for_any_voter_to_apply(node, reason, node.commit_index()).await {
-            return false;
-        }
+        wait_for_any_voter_to_apply(node, reason, node.commit_index()).await?;
         let lag = started_at.elapsed();
-        if lag <= APPLY_LAG_MAX + 2 * node.voter_latency() || lag >= previous_lag {
-            return true;
+        if lag <= APPLY_LAG_MAX + 2 * node.voter_latency() {
+            return Ok(());
+        }
+        if lag >= previous_lag {
+            break;
         }
         previous_lag = lag;
     }
+    // A leader with a defective database must not keep serving until the load drops.
+    if matches!(reason, TransferReason::Problem(_)) {
+        return Ok(());
+    }
+    let last_round = wait_for_any_voter_to_apply(node, reason, node.commit_index());
+    let caught_up = tokio::time::timeout(HANDOVER_LAG_MAX + 2 * node.voter_latency(), last_round).await;
+    let message = "cannot transfer leadership without stopping writes for a long time, because the other voters cannot \
+                   keep up with the leader; reduce the write load and try again";
+    caught_up.map_err(|_| MembershipError::Rejected(message.to_owned()))?
 }
 
-/// Waits until an eligible voter has applied the entry at `index`. Returns false once no such voter makes progress.
-async fn wait_for_any_voter_to_apply(node: &RaftNode, reason: TransferReason, index: u64) -> bool {
+/// Waits until an eligible voter has applied the entry at `index`. Fails once no such voter makes progress.
+async fn wait_for_any_voter_to_apply(
+    node: &RaftNode,
+    reason: TransferReason,
+    index: u64,
+) -> Result<(), MembershipError> {
     let wait = async |peer: Peer| {
         let Some(report) = control::wait_for_peer_to_apply(node, &peer, index, node.timeouts.stall).await else {
             return false;
@@ -282,10 +301,10 @@ async fn wait_for_any_voter_to_apply(node: &RaftNode, reason: TransferReason, in
     let mut waits: FuturesUnordered<_> = node.other_voters().into_iter().map(wait).collect();
     while let Some(has_applied) = waits.next().await {
         if has_applied {
-            return true;
+            return Ok(());
         }
     }
-    false
+    Err(MembershipError::NoPeer)
 }
 
 fn list_candidates(node: &RaftNode) -> Vec<Candidate> {

@@ -82,16 +82,12 @@ impl LeadershipTransfers {
     ///
     /// # Errors
     ///
-    /// Returns [`MembershipError::NoPeer`] once no such voter makes progress.
+    /// Returns [`MembershipError::NoPeer`] once no such voter makes progress, and [`MembershipError::Rejected`] if the
+    /// voters cannot keep up with the writes.
     pub(crate) async fn wait_for_up_to_date_voter(&self, reason: TransferReason) -> Result<(), Error> {
         let term = self.node.require_leadership(Leadership::Active)?;
-        if term
-            .run(successor::wait_for_up_to_date_voter(&self.node, reason))
-            .await?
-        {
-            return Ok(());
-        }
-        Err(Error::Membership(MembershipError::NoPeer))
+        let caught_up = successor::wait_for_up_to_date_voter(&self.node, reason);
+        term.run(caught_up).await?.map_err(Error::Membership)
     }
 
     /// Transfers leadership to the voter named `target`, or else to the best
