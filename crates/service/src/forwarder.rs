@@ -50,6 +50,8 @@ pub(crate) struct Outgoing {
     /// Whether the operation can be resent to a new leader.
     pub can_run_elsewhere: bool,
     pub execution_time_max: Duration,
+    /// Whether the leader may hand over before it responds. The timeout then starts when its leadership ends.
+    pub may_hand_over: bool,
 }
 
 /// Forwards this node's operations.
@@ -118,13 +120,18 @@ impl Forwarder {
         };
         let extended = deadline + execution_time;
         let can_run_elsewhere = outgoing.can_run_elsewhere;
+        let timeout = deadline.saturating_duration_since(Instant::now());
         let peer_failed = async {
+            let mut deadline = deadline;
             loop {
                 tokio::time::sleep(PEER_CHECK_INTERVAL).await;
                 // Raft's heartbeats show that the leader is alive, and the leader enforces the timeouts itself. Any
                 // other peer, such as a former leader, must respond to a probe.
-                if self.node.leader().is_none_or(|leader| leader.id != peer.id)
-                    && (Instant::now() >= deadline || !self.responds_to_probe(peer, can_run_elsewhere).await)
+                if self.node.leader().is_some_and(|leader| leader.id == peer.id) {
+                    if outgoing.may_hand_over {
+                        deadline = Instant::now() + timeout;
+                    }
+                } else if (Instant::now() >= deadline || !self.responds_to_probe(peer, can_run_elsewhere).await)
                     && !self.is_receiving_request(peer)
                 {
                     return;

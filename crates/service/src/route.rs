@@ -210,7 +210,8 @@ impl Service {
                 }
                 Err(route_error) => retry.record_leader_hint(&route_error),
             }
-            let has_leader_responded = retry.earlier.lost().is_none() && retry.unreachable_error.is_none();
+            let has_leader_responded =
+                retry.leader_hint.is_some() || (retry.earlier.lost().is_none() && retry.unreachable_error.is_none());
             if operation.may_hand_over() && has_leader_responded {
                 retry.deadline += started_at.elapsed();
             }
@@ -286,6 +287,7 @@ fn take_outgoing(operation: &mut impl Operation, node: &Node, caller: &Caller, t
     Outgoing {
         can_run_elsewhere: operation.policy().resend != Resend::Never,
         execution_time_max: operation.execution_time_max(node),
+        may_hand_over: operation.may_hand_over(),
         request: ForwardedRequest {
             operation: Some(operation.take_message()),
             timeout_ms: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX).max(1),
