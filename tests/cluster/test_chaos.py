@@ -21,7 +21,7 @@ def test_no_violation(chaos, quorlited, scale, flags, rounds):
 
 
 @pytest.mark.selftest
-@pytest.mark.parametrize("bug", ["--ignore-fsync=*.log", "--weaken=reads", "--weaken=batches", "--weaken=keys"])
+@pytest.mark.parametrize("bug", ["--ignore-fsync=*.seg", "--weaken=reads", "--weaken=batches", "--weaken=keys"])
 def test_planted_bug_is_detected(chaos, quorlited, bug):
     """With these options, the program succeeds only if it finds a violation."""
     subprocess.run([chaos, "--bin", quorlited, "--rounds", "20", "--seconds", "4", bug], cwd=ROOT, check=True)

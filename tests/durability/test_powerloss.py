@@ -144,7 +144,7 @@ def test_acknowledged_writes_survive_during_checkpoints(make_cluster, webhook, s
 @pytest.mark.parametrize(
     ("files", "flags"),
     [
-        pytest.param("*.log", [], id="raft-log"),
+        pytest.param("*.seg", [], id="raft-log"),
         pytest.param("*-wal", ["-raft-snap=200", "-raft-snap-int=200ms"], id="wal"),
         pytest.param("*.changes", ["-raft-snap=200", "-raft-snap-int=200ms"], id="change-log"),
     ],

@@ -9,20 +9,22 @@
 //!
 //! | Name | Role |
 //! | --- | --- |
-//! | `<generation>.log` | Part of the log. Its header was durable before it got this name. |
+//! | `<generation>.seg` | Part of the log. Its header was durable before it got this name. |
 //! | `<generation>.spare` | A former segment that is waiting to be reused. |
 //! | `<generation>.new` | Being created. Deleted at startup. |
 //!
+//! No name ends in `.log`, because operators free disk space with commands such as `find /var -name '*.log' -delete`.
+//!
 //! For example, suppose that segment 3 becomes obsolete and the next generation is 9:
 //!
-//! 1. `3.log` is renamed to `3.spare`. It is deleted instead if there are enough spares, or if it has the wrong size.
+//! 1. `3.seg` is renamed to `3.spare`. It is deleted instead if there are enough spares, or if it has the wrong size.
 //! 2. The allocator takes `3.spare`. If there is no usable spare, it creates `9.new`, fills it with zeros and fsyncs
 //!    it.
-//! 3. The allocator writes the header for generation 9, fsyncs the file and renames it to `9.log`, which is now ready.
+//! 3. The allocator writes the header for generation 9, fsyncs the file and renames it to `9.seg`, which is now ready.
 //!
 //! Invariants:
 //!
-//! * A file is named `.log` only while its header is durable and contains the same generation as its name. Each rename
+//! * A file is named `.seg` only while its header is durable and contains the same generation as its name. Each rename
 //!   is made durable before the next step, so a crash cannot leave a name with the wrong content.
 //! * Generations are never reused. The ready segment has a higher generation than every segment in use.
 //! * A segment is not overwritten while a reader holds a reference to it.
@@ -83,7 +85,7 @@ impl SegmentName {
         match kind {
             "new" => Some(SegmentName::New(generation)),
             "spare" => Some(SegmentName::Spare(generation)),
-            "log" => Some(SegmentName::Log(generation)),
+            "seg" => Some(SegmentName::Log(generation)),
             _ => None,
         }
     }
@@ -100,7 +102,7 @@ impl fmt::Display for SegmentName {
         let kind = match self {
             SegmentName::New(_) => "new",
             SegmentName::Spare(_) => "spare",
-            SegmentName::Log(_) => "log",
+            SegmentName::Log(_) => "seg",
         };
         write!(f, "{:016x}.{kind}", self.generation())
     }
@@ -117,7 +119,7 @@ impl LogSegment {
         }
     }
 
-    /// Opens `<generation>.log` and validates its header.
+    /// Opens `<generation>.seg` and validates its header.
     pub fn open(disk: &dyn LogDisk, generation: u64) -> Result<LogSegment, Error> {
         let name = SegmentName::Log(generation).to_string();
         let label = disk.describe(&name);
@@ -605,7 +607,7 @@ impl SegmentAllocator {
         }
     }
 
-    /// Writes the header and then renames the file to `.log`, making each step durable.
+    /// Writes the header and then renames the file to `.seg`, making each step durable.
     fn write_header_and_rename(
         &self,
         from: SegmentName,

@@ -95,7 +95,7 @@ async fn running_node_cannot_be_checked() {
 #[tokio::test]
 async fn corruption_is_reported_with_file_offset_and_remedy() {
     let (_temp_dir, dir, _) = create_killed_node_dir().await;
-    let segment = dir.join("log/0000000000000001.log");
+    let segment = dir.join("log/0000000000000001.seg");
     let at = flip_bit(&segment, b"a row that can be found", 3);
     let (code, out, err) = run_check(&dir);
     assert_eq!((code, err.as_str()), (Some(1), ""), "{out}");
@@ -133,7 +133,7 @@ async fn incomplete_write_at_the_end_of_the_log_is_not_reported_as_corruption() 
     let (_temp_dir, dir, addresses) = create_killed_node_dir().await;
     // Corrupt the log entry that inserts the last row. That entry is in the last batch written to the log, where
     // corruption cannot be distinguished from an incomplete write.
-    flip_bit(&dir.join("log/0000000000000001.log"), b"a row that can be found", 29);
+    flip_bit(&dir.join("log/0000000000000001.seg"), b"a row that can be found", 29);
     let (code, out, _) = run_check(&dir);
     assert_eq!(code, Some(0), "{out}");
     assert_node_starts(&dir, &addresses).await;
@@ -167,7 +167,7 @@ async fn check_prints_help_and_usage_errors() {
 #[tokio::test]
 async fn several_corruptions_have_one_remedy() {
     let (_temp_dir, dir, _) = create_killed_node_dir().await;
-    flip_bit(&dir.join("log/0000000000000001.log"), b"a row that can be found", 3);
+    flip_bit(&dir.join("log/0000000000000001.seg"), b"a row that can be found", 3);
     flip_bit(&dir.join("identity"), b"127.0.0.1", 0);
     let (_, out, _) = run_check(&dir);
     assert_eq!(out.matches("CORRUPT").count(), 2, "{out}");
@@ -177,7 +177,7 @@ async fn several_corruptions_have_one_remedy() {
 #[tokio::test]
 async fn sole_voter_keeps_its_database_by_following_the_remedy_for_a_corrupt_log() {
     let (temp_dir, dir, addresses) = create_killed_node_dir().await;
-    flip_bit(&dir.join("log/0000000000000001.log"), b"a row that can be found", 3);
+    flip_bit(&dir.join("log/0000000000000001.seg"), b"a row that can be found", 3);
     let (_, out, _) = run_check(&dir);
     assert!(out.contains("move only the `log` directory"), "{out}");
     fs::rename(dir.join("log"), temp_dir.path().join("corrupt-log")).unwrap();

@@ -22,7 +22,7 @@ use crate::support::streams::JsonLineStream;
 
 /// The directory for the formats that this release writes. After a format has changed, choose a new name here, and keep
 /// the old directory.
-const CURRENT_FIXTURE: &str = "v6";
+const CURRENT_FIXTURE: &str = "v7";
 
 /// A node's identity is bound to its advertised address, which a single node does not need to listen on. The retention
 /// period of a century makes the change feed independent of today's date.
@@ -127,6 +127,25 @@ async fn frozen_format_of_sqlite_results() {
     assert_eq!(verify(&node).await, expected["verified_hash"]);
 }
 
+/// Operators free disk space with commands such as `find /var -name '*.log*' -delete`.
+#[tokio::test]
+async fn no_durable_file_is_named_like_a_text_log() {
+    let dir = tempfile::tempdir().unwrap();
+    let key = dir.path().join("backup.key");
+    assert_eq!(run_quorlited(&["backup", "key", key.to_str().unwrap()]).0, Some(0));
+    let config = write_config(dir.path(), json!({"interval": "1h", "continuous": true}));
+    let node = TestServer::start(&dir.path().join("data"), &["-auto-backup", &config]).await;
+    JsonLineStream::open(&node, "/db/changes").await.next().await;
+    post(&node, "/db/execute", &[], &json!(SCHEMA).to_string()).await;
+    wait_until_archived(&node).await;
+    node.stop().await;
+
+    for path in read_files(dir.path()).keys() {
+        let name = path.file_name().unwrap().to_str().unwrap();
+        assert!(!name.contains(".log"), "{}", path.display());
+    }
+}
+
 #[test]
 fn older_data_directory_is_refused_unchanged() {
     let dir = unpack(&unsupported_fixture().join("data.tar.gz"));
@@ -141,7 +160,7 @@ fn older_data_directory_is_refused_unchanged() {
         let text = output + &error;
         assert_ne!(code, Some(0), "{text}");
         assert!(text.contains(common::OLDER_RELEASE_HINT), "{text}");
-        assert!(!text.contains("corrupt"), "{text}");
+        assert!(!text.contains("corrupt") && !text.contains("missing"), "{text}");
         assert!(read_files(dir.path()) == before, "{command:?} has changed a file");
     }
 }
@@ -440,7 +459,7 @@ fn replace_log(dir: &Path, log: &Path) {
     fs::remove_dir_all(dir.join("log")).unwrap();
     fs::create_dir(dir.join("log")).unwrap();
     let entries = fs::read_dir(log).unwrap().map(Result::unwrap);
-    for segment in entries.filter(|entry| entry.path().extension().is_some_and(|found| found == "log")) {
+    for segment in entries.filter(|entry| entry.path().extension().is_some_and(|found| found == "seg")) {
         let bytes = fs::read(segment.path()).unwrap();
         let end = bytes.iter().rposition(|byte| *byte != 0).unwrap();
         let copy = dir.join("log").join(segment.file_name());

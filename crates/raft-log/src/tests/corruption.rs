@@ -25,7 +25,7 @@ fn first_segment_name(disk: &MemDisk) -> String {
     disk.files()
         .into_iter()
         .map(|(name, _)| name)
-        .find(|name| name.ends_with(".log"))
+        .find(|name| name.ends_with(".seg"))
         .expect("there is a segment")
 }
 
@@ -120,7 +120,7 @@ fn corruption_in_newest_segment_before_last_batch_is_rejected() {
         .files()
         .into_iter()
         .rev()
-        .find(|(name, _)| name.ends_with(".log") && disk.file_content(name)[4096..].iter().any(|byte| *byte != 0));
+        .find(|(name, _)| name.ends_with(".seg") && disk.file_content(name)[4096..].iter().any(|byte| *byte != 0));
     let (name, _) = newest.expect("there is a segment");
     // Corrupt the head frame, which all other frames in the segment depend on.
     disk.flip_bit(&name, 4100, 1);
@@ -242,13 +242,13 @@ fn reading_a_corrupt_record_fails() {
 fn open_ignores_unrelated_files_and_deletes_partially_created_segments() {
     let disk = disk_with_records(3);
     disk.put_file("notes.txt", b"mine".to_vec());
-    disk.put_file("0001.log", b"not a name of ours".to_vec());
+    disk.put_file("0001.seg", b"not a name of ours".to_vec());
     disk.put_file("00000000000000aa.new", vec![0; 100]);
     let mut rig = TestLog::open(disk.clone()).expect("opens");
     rig.append_and_flush(3, 100, PAYLOAD_BYTES);
     let names: Vec<String> = disk.files().into_iter().map(|(name, _)| name).collect();
     assert!(
-        names.contains(&"notes.txt".to_owned()) && names.contains(&"0001.log".to_owned()),
+        names.contains(&"notes.txt".to_owned()) && names.contains(&"0001.seg".to_owned()),
         "{names:?}"
     );
     assert!(!names.iter().any(|name| name.ends_with(".new")), "{names:?}");

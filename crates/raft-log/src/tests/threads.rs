@@ -154,7 +154,7 @@ fn corruption_error_includes_file_path() {
     }
     drop(log);
     thread.join().expect("no panic").expect("no failure");
-    let path = directory.path().join("log/0000000000000001.log");
+    let path = directory.path().join("log/0000000000000001.seg");
     let mut bytes = std::fs::read(&path).expect("read");
     bytes[4300] ^= 1;
     std::fs::write(&path, bytes).expect("written");

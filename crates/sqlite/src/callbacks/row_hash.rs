@@ -20,7 +20,8 @@
 //!
 //! * SQLite's other tables, the system tables, TEMP tables and in-place BLOB writes, as in
 //!   [`crate::callbacks::row_changes`].
-//! * The rows that DROP TABLE deletes, or that `DELETE` without `WHERE` truncates while change capture is off.
+//! * The rows that DROP TABLE deletes, or that a top-level `DELETE` without `WHERE` truncates while change capture is
+//!   off. A trigger never truncates.
 //! * The values of a deleted row that exceeds [`DELETED_RECORD_BYTES_MAX`].
 //! * The row IDs of `sqlite_sequence`, which depend on the order in which SQLite compiles a statement's triggers.
 //! * The columns that an UPDATE of a virtual table does not assign. Whether a module fetches them depends on the query

@@ -131,15 +131,15 @@ async fn check_names_the_corrupt_file_and_offset() {
     let cases = [
         ("identity", 12, CheckedComponent::Identity, Some(0), "checksum"),
         ("db/current", 20, CheckedComponent::Pointer, None, "checksum"),
-        ("log/0000000000000001.log", 100_000, CheckedComponent::Log, None, ""),
+        ("log/0000000000000001.seg", 100_000, CheckedComponent::Log, None, ""),
         (
-            "log/0000000000000001.log",
+            "log/0000000000000001.seg",
             20,
             CheckedComponent::Log,
             Some(0),
             "segment head",
         ),
-        ("log/0000000000000001.log", 4200, CheckedComponent::Log, Some(4096), ""),
+        ("log/0000000000000001.seg", 4200, CheckedComponent::Log, Some(4096), ""),
     ];
     for (name, at, part, offset, text) in cases {
         let path = dir.join(name);

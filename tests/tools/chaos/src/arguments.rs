@@ -46,7 +46,7 @@ pub struct ChaosArguments {
     /// Round-trip time that is added between all nodes, in milliseconds.
     #[arg(long, value_name = "MS", default_value = "0")]
     pub round_trip: u32,
-    /// Self-test: make fsync report success without syncing, for node files that match GLOB (e.g. `*.log`).
+    /// Self-test: make fsync report success without syncing, for node files that match GLOB (e.g. `*.seg`).
     #[arg(long, value_name = "GLOB")]
     pub ignore_fsync: Option<String>,
     /// Self-test: make the clients break GUARANTEE, to confirm that the checkers detect it.

@@ -183,7 +183,7 @@ impl NewerFiles {
 
     fn set_segment_versions(&self, version: u8) -> io::Result<usize> {
         let names = self.disk.list()?;
-        let segments: Vec<&String> = names.iter().filter(|name| name.ends_with(".log")).collect();
+        let segments: Vec<&String> = names.iter().filter(|name| name.ends_with(".seg")).collect();
         for name in &segments {
             let file = self.disk.open(name)?;
             // The header checksum needs no update, because it is checked after the version.

@@ -22,7 +22,7 @@ fn parses_options_with_values() {
     assert_eq!((arguments.nodes, arguments.rounds, arguments.seconds), (5, 2, 3));
     assert_eq!((arguments.seed, arguments.bin.to_str()), (Some(4), Some("b")));
     assert_eq!(arguments.weakness, Some(WeakenedGuarantee::Batches));
-    assert!(parse_command_line("--ignore-fsync *.log").unwrap().expects_violation());
+    assert!(parse_command_line("--ignore-fsync *.seg").unwrap().expects_violation());
 }
 
 #[test]

@@ -53,16 +53,16 @@ fn stale_data_in_a_recycled_segment_is_ignored() {
 fn bit_flips_spare_the_log_tail() {
     let mut rng = SeededRng::new(1, "rot");
     let disk = MemDisk::new();
-    disk.put_file("1.log", vec![1; 2000]);
+    disk.put_file("1.seg", vec![1; 2000]);
     assert!(!corrupt_files(&disk, CorruptionKind::BitFlips, &mut rng));
     let mut second = vec![1; INTACT_TAIL_BYTES];
     second.resize(3 * INTACT_TAIL_BYTES, 0);
-    disk.put_file("2.log", second.clone());
+    disk.put_file("2.seg", second.clone());
     let mut flipped = 0;
     for _ in 0..50 {
         assert!(corrupt_files(&disk, CorruptionKind::BitFlips, &mut rng));
-        flipped += usize::from(disk.file_content("1.log") != vec![1; 2000]);
-        assert_eq!(disk.file_content("2.log"), second);
+        flipped += usize::from(disk.file_content("1.seg") != vec![1; 2000]);
+        assert_eq!(disk.file_content("2.seg"), second);
     }
     assert!(flipped > 25, "{flipped}");
 }
@@ -70,7 +70,7 @@ fn bit_flips_spare_the_log_tail() {
 #[test]
 fn bit_flips_spare_the_last_batch_regardless_of_its_size() {
     let disk = MemDisk::new();
-    let file = disk.create("1.log", 8 * INTACT_TAIL_BYTES as u64).unwrap();
+    let file = disk.create("1.seg", 8 * INTACT_TAIL_BYTES as u64).unwrap();
     let batches = [1, 4 * INTACT_TAIL_BYTES];
     let mut offset = 0;
     for length in batches.map(|length| length.next_multiple_of(BLOCK_BYTES)) {
@@ -78,14 +78,14 @@ fn bit_flips_spare_the_last_batch_regardless_of_its_size() {
         file.sync().unwrap();
         offset += length;
     }
-    let before = disk.file_content("1.log");
+    let before = disk.file_content("1.seg");
     for seed in 0..50 {
         assert!(corrupt_files(
             &disk,
             CorruptionKind::BitFlips,
             &mut SeededRng::new(seed, "rot")
         ));
-        assert_eq!(disk.file_content("1.log")[BLOCK_BYTES..], before[BLOCK_BYTES..]);
+        assert_eq!(disk.file_content("1.seg")[BLOCK_BYTES..], before[BLOCK_BYTES..]);
     }
 }
 
@@ -96,11 +96,11 @@ fn misdirected_write_overwrites_exactly_one_block() {
     let second = vec![4; INTACT_TAIL_BYTES];
     for _ in 0..50 {
         let disk = MemDisk::new();
-        disk.put_file("1.log", first.clone());
-        disk.put_file("2.log", second.clone());
+        disk.put_file("1.seg", first.clone());
+        disk.put_file("2.seg", second.clone());
         assert!(corrupt_files(&disk, CorruptionKind::MisdirectedWrite, &mut rng));
-        assert_eq!(disk.file_content("2.log"), second);
-        let found = disk.file_content("1.log");
+        assert_eq!(disk.file_content("2.seg"), second);
+        let found = disk.file_content("1.seg");
         let changed: Vec<usize> = (0..3)
             .filter(|at| found[at * BLOCK_BYTES] != first[at * BLOCK_BYTES])
             .collect();

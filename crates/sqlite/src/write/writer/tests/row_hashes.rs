@@ -325,6 +325,20 @@ fn capture_changes_only_the_hash_of_a_truncation() {
 }
 
 #[test]
+fn trigger_deletes_row_by_row() {
+    for table in ["t", "k"] {
+        let mut db = Fixture::with_schema("UTF-8");
+        db.execute(&format!(
+            "CREATE VIEW relay(n) AS SELECT 0;
+            CREATE TRIGGER clear INSTEAD OF INSERT ON relay BEGIN DELETE FROM {table}; END"
+        ));
+        let expected = hash_rows(&format!("DELETE FROM {table} WHERE a IS NOT NULL"));
+        assert_ne!(expected, 0, "{table}");
+        assert_eq!(db.hash_rows("INSERT INTO relay VALUES(1)"), expected, "{table}");
+    }
+}
+
+#[test]
 fn statements_that_a_virtual_table_keeps_follow_the_capture_setting() {
     // FTS4 truncates its shadow tables when its last row is deleted.
     let hash_truncation = |db: &mut Fixture| {

@@ -137,11 +137,6 @@ const IGNORE_IN_ANOTHER_ORDER: &str =
 const REPLACE_IN_ANOTHER_ORDER: &str =
     "REPLACE INTO t($key, $columns) SELECT 5, $values(20 + n) FROM source ORDER BY n * (2 * $odd - 3)";
 
-/// The hash omits which table a trigger truncates.
-const TRUNCATE_IN_TRIGGER: &str = "
-    CREATE TRIGGER relay_insert INSTEAD OF INSERT ON relay WHEN new.n = 1 BEGIN DELETE FROM t; END;
-    INSERT INTO relay VALUES($odd)";
-
 const WRITES: &[&str] = &[
     "INSERT INTO t($key, $columns) VALUES(5, $values($odd))",
     "INSERT INTO t($key, $columns) VALUES(5 + $odd, $values(5)), (9, $values(6))",
@@ -167,7 +162,8 @@ const WRITES: &[&str] = &[
         INSERT INTO t($key, $columns) VALUES(5, $values(new.n));
     END;
     INSERT INTO relay VALUES($odd)",
-    TRUNCATE_IN_TRIGGER,
+    "CREATE TRIGGER relay_insert INSTEAD OF INSERT ON relay WHEN new.n = 1 BEGIN DELETE FROM t; END;
+    INSERT INTO relay VALUES($odd)",
     "CREATE TABLE t1 AS SELECT n FROM source WHERE n = $odd",
     "CREATE INDEX t_index ON t(v) WHERE v > $odd",
     "ALTER TABLE t ADD COLUMN c DEFAULT $odd",
@@ -217,11 +213,8 @@ impl TableKind {
 
     /// Returns whether the guarantee excludes `write` for this table.
     fn is_exception(&self, write: &str) -> bool {
-        if self.definition[0].starts_with("CREATE VIRTUAL") {
-            [IGNORE_IN_ANOTHER_ORDER, REPLACE_IN_ANOTHER_ORDER].contains(&write)
-        } else {
-            write == TRUNCATE_IN_TRIGGER
-        }
+        self.definition[0].starts_with("CREATE VIRTUAL")
+            && [IGNORE_IN_ANOTHER_ORDER, REPLACE_IN_ANOTHER_ORDER].contains(&write)
     }
 }
 
