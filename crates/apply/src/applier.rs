@@ -236,6 +236,7 @@ impl Applier {
         self.checkpoints
             .advance(&mut self.database.writer, self.participants.changes.log())?;
         self.status.report_wal_oversized(self.checkpoints.is_wal_held());
+        self.status.report_wal_restart(&self.database);
         Ok(())
     }
 
@@ -250,8 +251,11 @@ impl Applier {
         if !self.participants.is_idle() {
             return Ok(false);
         }
-        self.checkpoints
-            .complete(&mut self.database.writer, self.participants.changes.log())
+        let is_complete = self
+            .checkpoints
+            .complete(&mut self.database.writer, self.participants.changes.log())?;
+        self.status.report_wal_restart(&self.database);
+        Ok(is_complete)
     }
 
     /// Updates [`ApplyStatus::is_wal_pinned`]. Must be called periodically.

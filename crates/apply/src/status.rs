@@ -33,6 +33,7 @@ pub struct ApplyStatus {
     has_seen_corruption: AtomicBool,
     is_wal_pinned: AtomicBool,
     is_wal_oversized: AtomicBool,
+    index_before_wal_restart: AtomicU64,
 }
 
 impl ApplyStatus {
@@ -134,6 +135,11 @@ impl ApplyStatus {
         self.is_wal_oversized.load(Ordering::Relaxed)
     }
 
+    /// Returns [`sqlite::Wal::index_before_restart`] as of the latest step of a checkpoint.
+    pub fn index_before_wal_restart(&self) -> u64 {
+        self.index_before_wal_restart.load(Ordering::Relaxed)
+    }
+
     /// Returns whether readers in other processes keep the WAL from restarting.
     pub fn is_wal_pinned(&self) -> bool {
         self.is_wal_pinned.load(Ordering::Relaxed)
@@ -152,6 +158,7 @@ impl ApplyStatus {
         self.pauses_writes.store(pauses, Ordering::Relaxed);
         *self.interrupt.lock() = database.writer.interrupt_handle();
         *self.wal_gauge.lock() = database.writer.wal().gauge();
+        self.report_wal_restart(database);
         let index = database.writer.committed().applied.map_or(0, |at| at.index);
         self.opened_at_index.store(index, Ordering::Relaxed);
         self.report_schema_change(index);
@@ -212,6 +219,11 @@ impl ApplyStatus {
 
     pub(crate) fn report_wal_oversized(&self, is_oversized: bool) {
         self.is_wal_oversized.store(is_oversized, Ordering::Relaxed);
+    }
+
+    pub(crate) fn report_wal_restart(&self, database: &ReplicaDatabase) {
+        let index = database.writer.wal().index_before_restart();
+        self.index_before_wal_restart.store(index, Ordering::Relaxed);
     }
 
     pub(crate) fn report_wal_pinned(&self, is_pinned: bool) {

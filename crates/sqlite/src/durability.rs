@@ -56,6 +56,12 @@ impl Wal {
         self.head.position()
     }
 
+    /// Returns the index of the last log entry before the WAL last restarted, or 0 if none is known since the database
+    /// was opened. The database file durably contains that entry, and no frame of the current WAL precedes it.
+    pub fn index_before_restart(&self) -> u64 {
+        self.head.index_before_restart()
+    }
+
     /// See [`PageChecksums::has_corrupt_frame`].
     pub fn has_corrupt_frame(&self) -> bool {
         self.head.checksums().is_some_and(PageChecksums::has_corrupt_frame)

@@ -85,6 +85,10 @@ struct State {
     /// The private index. SQLite keeps pointers to the regions, so they are never removed.
     private: Vec<PrivateRegion>,
     published: IndexHeader,
+    /// The index of the last log entry in `published`, or 0 until this head has published a commit.
+    published_index: u64,
+    /// See [`crate::Wal::index_before_restart`].
+    index_before_restart: u64,
     /// See [`WalPosition::restarts`].
     restarts: u64,
     /// The number of frames before the last restart, or 0 once a transaction has committed after that restart.
@@ -250,6 +254,8 @@ impl Head {
                 shared: Some(shared),
                 private,
                 published,
+                published_index: 0,
+                index_before_restart: 0,
                 restarts: 0,
                 frames_before_restart: 0,
                 pending: VecDeque::new(),
@@ -357,8 +363,13 @@ impl Head {
                 shared.region(region_number(frame)).append(frame, state.page_in(frame));
             }
             shared.region(0).set_header(&commit.header);
+            // A restart reaches the file only with the next commit, for which SQLite writes and fsyncs the new header.
+            if state.published.frames() == 0 {
+                state.index_before_restart = state.published_index;
+            }
         }
         state.published = commit.header;
+        state.published_index = commit.index;
         state.pending.pop_front();
         commit.outcome.get_or_init(|| Outcome::Published);
         Ok(())
@@ -438,6 +449,11 @@ impl Head {
             restarts: state.restarts,
             frames: state.last_recorded().frames(),
         }
+    }
+
+    /// See [`crate::Wal::index_before_restart`].
+    pub(crate) fn index_before_restart(&self) -> u64 {
+        self.state.lock().index_before_restart
     }
 
     /// Returns whether a read transaction of any process uses the WAL, so that SQLite cannot restart it.

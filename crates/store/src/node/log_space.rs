@@ -119,11 +119,15 @@ impl LogSpace {
         self.wait_for_archive().await?;
         let planned = self.observe().plan(CompactionGoal::Minimal).purge_through;
         self.attempted_through.fetch_max(planned, Ordering::Relaxed);
-        let through = self.compact(CompactionGoal::Minimal).await?;
+        let through = match self.compact(CompactionGoal::Minimal).await {
+            // This purge was the first to find the corrupt frame, so the node now needs its whole log.
+            Err(Error::CorruptWal) => return Ok(()),
+            compacted => compacted?,
+        };
         let started_at = Instant::now();
         while started_at.elapsed() < self.release_wait_max() && !self.needs_whole_log() {
             sleep(RELEASE_POLL_INTERVAL).await;
-            self.snapshots.purge_log().await?;
+            self.snapshots.continue_purge().await?;
             let resources = self.measure().await?;
             // The disk budget soon cancels a transfer that retains the log on a full disk.
             let is_retained = self.compaction.outgoing.purged_through() < through && !self.disk_space.is_full();

@@ -6,6 +6,8 @@
 //! * `Snapshots::purge_log` requests every purge, and requests none while a WAL frame is corrupt. A restart drops that
 //!   frame and all later commits, which only the log can then bring back. Raft's storage cannot enforce this, because an
 //!   error there stops Raft.
+//! * A sole voter has no other node to copy. Its routine purges therefore keep every entry since the WAL last restarted,
+//!   so they need not read the WAL. Only a *forced* purge, for disk space, for memory or on request, goes further.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -105,17 +107,15 @@ impl Snapshots {
         } else {
             return Ok(false);
         };
-        let retained_entries = trailing.unwrap_or_else(|| {
-            trailing_entry_count(&self.config, &self.log.status()).max(self.count_entries_for_catch_up(index))
-        });
         let outgoing = &self.compaction.outgoing;
-        if trailing.is_some() {
+        if let Some(trailing) = trailing {
             outgoing.stop_retaining_for_catch_up();
-        }
-        outgoing.request_purge(index.saturating_sub(retained_entries));
-        match trailing {
-            Some(_) => self.purge_log().await?,
-            None => self.continue_purge().await?,
+            self.force_purge(index.saturating_sub(trailing)).await?;
+        } else {
+            let retained_entries =
+                trailing_entry_count(&self.config, &self.log.status()).max(self.count_entries_for_catch_up(index));
+            outgoing.request_purge(index.saturating_sub(retained_entries));
+            self.continue_purge().await?;
         }
         Ok(has_new_entries)
     }
@@ -171,65 +171,67 @@ impl Snapshots {
     /// needs are kept. Returns the index through which the purge was requested.
     pub(super) async fn purge_covered(&self, index: u64) -> Result<u64, Error> {
         let through = index.min(self.compaction.snapshot_index());
-        let outgoing = &self.compaction.outgoing;
         // Without trailing entries, the WAL would have the only copy of the latest writes. A checkpoint moves them to the
         // database file, but a reader, a pending commit or a corrupt page can prevent it.
-        if through > outgoing.requested_through() && self.is_sole_voter() {
+        if through > self.forced_through().max(self.purge_limit()) {
             self.checkpoints.complete().await;
         }
-        outgoing.request_purge(through);
-        self.purge_log().await?;
+        self.force_purge(through).await?;
         Ok(through)
     }
 
-    /// Like [`Self::purge_log`], for a routine purge, which a later call can continue. It waits while the WAL is corrupt,
-    /// which the problem `database_corrupt` reports.
-    ///
-    /// It also waits while readers hold a sole voter's WAL, which can then be too large to verify before every purge.
-    /// [`super::log_space`] purges the log anyway if the node is short of disk space or memory.
+    /// Requests a forced purge through `index`, and runs [`Self::purge_log`].
+    async fn force_purge(&self, index: u64) -> Result<(), Error> {
+        self.compaction.forced_through.fetch_max(index, Ordering::Relaxed);
+        self.compaction.outgoing.request_purge(index);
+        self.purge_log().await
+    }
+
+    fn forced_through(&self) -> u64 {
+        self.compaction.forced_through.load(Ordering::Relaxed)
+    }
+
+    /// Like [`Self::purge_log`], for a purge that a later call can continue. It waits while the WAL is corrupt, which the
+    /// problem `database_corrupt` reports.
     pub(super) async fn continue_purge(&self) -> Result<(), Error> {
-        if self.state.applier.is_wal_oversized() && self.needs_wal_verification() {
-            return Ok(());
-        }
         match self.purge_log().await {
             Err(Error::CorruptWal) => Ok(()),
             purged => purged,
         }
     }
 
-    /// Purges the log as far as has been requested, except for the entries that the receivers of transfers need. A sole
-    /// voter first verifies its WAL, and writes wait for that. One verification covers all earlier requests, because the
-    /// purge advances in many small steps while a receiver catches up.
+    /// Purges the log as far as has been requested, except for the entries that the receivers of transfers need.
+    ///
+    /// Before a forced purge passes [`Self::purge_limit`], the WAL is verified, and writes wait for that. One verification
+    /// covers all earlier requests, because the purge advances in many small steps while a receiver catches up.
     ///
     /// # Errors
     ///
     /// See [`Self::check_can_purge`]. The request then remains for a later call.
-    pub(super) async fn purge_log(&self) -> Result<(), Error> {
+    async fn purge_log(&self) -> Result<(), Error> {
         self.check_can_purge()?;
-        if self.needs_wal_verification() {
-            let requested = self.compaction.outgoing.requested_through();
-            if self.checkpoints.verify_wal().await {
-                self.check_can_purge()?;
-                self.compaction.verified_through.fetch_max(requested, Ordering::Relaxed);
-            }
+        let outgoing = &self.compaction.outgoing;
+        let forced = self.forced_through();
+        if forced.min(outgoing.purgeable_through()) > self.purge_limit() && self.checkpoints.verify_wal().await {
+            self.check_can_purge()?;
+            self.compaction.verified_through.fetch_max(forced, Ordering::Relaxed);
         }
-        match self.compaction.outgoing.advance_purge(self.purge_limit()) {
+        match outgoing.advance_purge(self.purge_limit()) {
             Some(through) => self.compaction.trigger_purge(through).await,
             None => Ok(()),
         }
     }
 
-    fn needs_wal_verification(&self) -> bool {
-        self.compaction.outgoing.purgeable_through() > self.purge_limit()
-    }
-
     /// Returns the index through which the log may be purged without another verification of the WAL.
+    ///
+    /// A checkpoint without a restart does not raise the limit, because the next startup still reads the copied frames.
     fn purge_limit(&self) -> u64 {
-        if self.is_sole_voter() {
-            self.compaction.verified_through.load(Ordering::Relaxed)
-        } else {
-            u64::MAX
+        if !self.is_sole_voter() {
+            return u64::MAX;
         }
+        let verified = self.compaction.verified_through.load(Ordering::Relaxed);
+        let purged = self.compaction.outgoing.purged_through();
+        self.state.applier.index_before_wal_restart().max(verified).max(purged)
     }
 
     /// Starts to purge the log through `index`, retaining no trailing entries. Aborts the database transfers that need

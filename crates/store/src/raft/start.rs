@@ -174,6 +174,7 @@ impl Consensus {
             compaction: Arc::new(LogCompaction {
                 node: node.clone(),
                 outgoing: sender.outgoing.clone(),
+                forced_through: AtomicU64::new(0),
                 verified_through: AtomicU64::new(0),
             }),
             node,

@@ -78,6 +78,22 @@ async fn insert_large_reading(node: &Node) {
     execute_ok(node, &["INSERT INTO reading VALUES(zeroblob(500000))"]).await;
 }
 
+/// Adds 30 readings, which is more than a routine purge retains, but does not start a checkpoint.
+async fn insert_small_readings(node: &Node) {
+    for _ in 0..30 {
+        execute_ok(node, &["INSERT INTO reading VALUES(1)"]).await;
+    }
+}
+
+/// Starts a node whose next write restarts its WAL, and returns the index of its last entry too. It has one reading.
+async fn start_node_after_checkpoint() -> (Cluster, Node, u64) {
+    let (cluster, node) = start_node_with(|config| config.snapshot_wal_bytes = 400_000).await;
+    insert_large_reading(&node).await;
+    sleep(5 * SECOND).await;
+    let index = node.status().applied.index;
+    (cluster, node, index)
+}
+
 /// Adds a reading, and corrupts its WAL frame. Returns the index of its entry.
 async fn insert_corrupt_reading(cluster: &Cluster, node: &Node) -> u64 {
     cluster.network.expects_corruption.store(true, Ordering::Relaxed);
@@ -166,6 +182,57 @@ async fn snapshots_keep_the_log() {
         assert!(error.to_string().contains("restart the node"), "{error}");
         assert_restart_repairs(cluster, node, 50).await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn routine_purge_keeps_every_entry_since_the_wal_restarted() {
+    let (mut cluster, node, index) = start_node_after_checkpoint().await;
+    execute_ok(&node, &["INSERT INTO reading VALUES('value-200')"]).await;
+    insert_small_readings(&node).await;
+    node.snapshots().take(None).await.unwrap();
+    sleep(5 * SECOND).await;
+    let purged = node.status().purged;
+
+    // No verification could have found this corruption.
+    cluster.network.expects_corruption.store(true, Ordering::Relaxed);
+    flip_text(&wal_path(cluster.dirs[0].path()), "value-200");
+    drop(node);
+    let node = restart_after_crash(&mut cluster, Vec::new()).await;
+    assert_has_every_write(&node, 32).await;
+    assert_eq!(purged, index);
+}
+
+#[tokio::test(start_paused = true)]
+async fn routine_purge_waits_for_the_restart_that_follows_a_checkpoint() {
+    let (cluster, node) = start_node_with(|config| config.snapshot_wal_bytes = 400_000).await;
+    insert_small_readings(&node).await;
+    insert_large_reading(&node).await;
+    node.snapshots().take(None).await.unwrap();
+    sleep(5 * SECOND).await;
+    assert!(fs::metadata(database_path(cluster.dirs[0].path())).unwrap().len() > 500_000);
+    assert_eq!(node.status().purged, 0);
+
+    insert_reading(&node).await.unwrap();
+    wait_for("the purge", || (node.status().purged > 0).then_some(())).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_forced_purge_beyond_the_restart_reads_the_wal() {
+    let (cluster, node, index) = start_node_after_checkpoint().await;
+    insert_corrupt_reading(&cluster, &node).await;
+    insert_small_readings(&node).await;
+
+    // A verification would find the corrupt frame, and prevent these purges.
+    node.snapshots().take(None).await.unwrap();
+    wait_for("the purge", || (node.status().purged == index).then_some(())).await;
+    let trailing = node.status().applied.index - index;
+    node.snapshots().take(Some(trailing)).await.unwrap();
+    sleep(5 * SECOND).await;
+    node.snapshots().check_can_purge().unwrap();
+
+    let error = node.snapshots().take(Some(trailing - 1)).await.unwrap_err();
+    assert!(error.to_string().contains("restart the node"), "{error}");
+    assert_restart_repairs(cluster, node, 32).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -256,7 +256,7 @@ struct Compaction {
 }
 
 impl Compaction {
-    /// Continues a purge of the log that a transfer, or a corrupt or oversized WAL, has delayed.
+    /// Continues a purge of the log that has waited for a transfer, a corrupt WAL frame or a restart of the WAL.
     async fn continue_purge(self) {
         if self.health.is_quarantined() {
             return;

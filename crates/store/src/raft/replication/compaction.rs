@@ -14,7 +14,10 @@ pub(crate) struct LogCompaction {
     pub(in crate::raft) node: Arc<RaftNode>,
     /// The copies of the database that this node is sending, and the log entries that it retains for their receivers.
     pub outgoing: Arc<OutgoingTransfers>,
-    /// The highest requested purge after which a sole voter has found its WAL intact, or 0.
+    /// The highest purge that was requested for disk space, for memory or explicitly, or 0. Unlike a routine purge, such
+    /// a *forced* purge can include entries that a sole voter has only in its WAL.
+    pub forced_through: AtomicU64,
+    /// The highest forced purge after whose request a sole voter has found its WAL intact, or 0.
     pub verified_through: AtomicU64,
 }
 

@@ -219,11 +219,6 @@ impl OutgoingTransfers {
         state.purge_requested = state.purge_requested.max(index);
     }
 
-    /// Returns the highest index that was passed to [`Self::request_purge`], or 0.
-    pub(crate) fn requested_through(&self) -> u64 {
-        self.state.lock().purge_requested
-    }
-
     /// Returns the index through which the caller must now purge the log, which is at most `limit`, or `None` if that
     /// index has not advanced.
     pub(crate) fn advance_purge(&self, limit: u64) -> Option<u64> {
