@@ -112,7 +112,14 @@ const OUTPUT_COMMANDS: &[&str] = &[
 
 /// Commands that users may know from other shells, such as `sqlite3` and `psql`. Each has a hint that explains what to
 /// do in this shell instead.
-const OTHER_SHELL_COMMANDS: &[(&str, &str)] = &[("?", "enter .help"), ("\\?", "enter .help"), ("help", "enter .help")];
+const OTHER_SHELL_COMMANDS: &[(&str, &str)] = &[
+    ("?", "enter .help"),
+    ("\\?", "enter .help"),
+    ("\\e", "use .edit"),
+    ("\\timing", "use .timer on"),
+    ("\\x", "use .mode line"),
+    ("help", "enter .help"),
+];
 
 /// Runs a dot command or SQL, and reports any error.
 pub fn run(session: &mut Session, text: &str) {

@@ -264,6 +264,18 @@ fn accepts_the_habits_of_sqlite3_and_psql() {
 }
 
 #[test]
+fn errors_for_the_commands_of_psql_name_the_equivalent() {
+    let node = Node::start();
+    for (line, equivalent) in [("\\x auto", ".mode line"), ("\\timing", ".timer on"), ("\\e", ".edit")] {
+        let mut shell = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+        let output = run_with_stdin(shell.arg(format!("http://{}", node.http_address())), line);
+        assert!(!output.status.success(), "{line}: {output:?}");
+        let printed = String::from_utf8(output.stderr).unwrap();
+        assert!(printed.contains(&format!("use {equivalent}")), "{line}: {printed}");
+    }
+}
+
+#[test]
 fn connection_errors_name_their_likely_cause() {
     let node = Node::start();
     let status = http_get(node.port, "/status?key=store.addr").unwrap();
