@@ -30,6 +30,7 @@ use crate::crashes::{copy_dir, restore_old_copy};
 use crate::mismatches::{confirm_database, find_problem, modify_database};
 use crate::page_checksums::{flip_price, form_cluster_with_price};
 use crate::recovery::make_recovery_voters;
+use crate::removals::overload_followers;
 use crate::support::{
     Cluster, Fault, TIMEOUT, config, execute, execute_ok, installed_snapshots, make_read_request, query,
     remove_member_ok, reopen_with_runner, transfer_leadership_ok, wait_for,
@@ -900,6 +901,16 @@ async fn leader_that_fails_a_verification_serves_until_a_voter_is_up_to_date() {
         assert!(node.is_leader(Leadership::Current));
         wait_until("a resync", || node.status().health.resyncs == 1).await;
         fixture.assert_heals().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_that_fails_a_verification_hands_over_even_if_its_voters_stay_far_behind() {
+    let fixture = fail_verification_of_leader(&["a", "b", "c"]).await;
+    let node = fixture.node("a");
+    tokio::select! {
+        () = wait_until("a resync", || node.status().health.resyncs == 1) => {}
+        () = overload_followers(&fixture.cluster, 6 * SECOND) => unreachable!("the load never ends"),
     }
 }
 

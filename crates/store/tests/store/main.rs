@@ -39,6 +39,7 @@ mod problems;
 mod proposal_queue;
 mod read_replicas;
 mod recovery;
+mod removals;
 mod restarts;
 mod single_node;
 mod statement_corruption;
