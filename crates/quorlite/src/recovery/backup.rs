@@ -192,10 +192,15 @@ fn verify_backup(client: &ApiClient, name: Option<&str>, history: Option<&str>) 
             backup: Some(backup),
             matched_hashes,
             ..
-        } => format!(
-            "ok: {} can be restored from backup {backup}; recorded hashes matched: {matched_hashes}",
-            describe_restore_point(point, history)
-        ),
+        } => {
+            let state = describe_restore_point(point, history);
+            let success = format!("ok: {state} can be restored from backup {backup}");
+            // The replayed log has recorded hashes only if a verification ran during that time.
+            match matched_hashes {
+                0 => success,
+                count => format!("{success}; recorded hashes matched: {count}"),
+            }
+        }
         _ => bail!("invalid response from the server: the drill reports neither a problem nor a restored state"),
     };
     Ok(Report {

@@ -124,6 +124,8 @@ fn backups_are_taken_verified_and_restored_through_a_follower() {
         (&json!("main.gz"), &json!(stored.len()))
     );
     assert_eq!(fixture.run("backup verify main.gz", 0)["is_valid"], true);
+    let printed = String::from_utf8(fixture.command("backup verify main.gz").output().unwrap().stdout).unwrap();
+    assert!(printed.starts_with("ok: ") && !printed.contains("hashes"), "{printed}");
     fixture.assert_fails("backup verify ../backup.json", "there is no backup called");
 
     // The exported file is only a copy. A failed drill of the stored backup causes an extra backup.
