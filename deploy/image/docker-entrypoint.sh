@@ -56,6 +56,15 @@ if [ -n "$CUSTOM_SQLITE_EXTENSIONS_PATH" ]; then
 -extensions-path=$CUSTOM_SQLITE_EXTENSIONS_PATH"
 fi
 
+# A throwaway node creates its own data directory, so it gets no default. If DATA_DIR is set, the server rejects it.
+data_dir=${DATA_DIR:-/rqlite/file/data}
+for arg in "$@"; do
+  case "$arg" in
+    -ephemeral | --ephemeral | -ephemeral=[1tT]* | --ephemeral=[1tT]*) data_dir=$DATA_DIR ;;
+    -ephemeral=* | --ephemeral=*) data_dir=${DATA_DIR:-/rqlite/file/data} ;;
+  esac
+done
+
 delay=${START_DELAY:-${KUBERNETES_SERVICE_HOST:+5}}
 if [ -n "$delay" ]; then
   # A new pod's DNS record takes a few seconds to appear.
@@ -66,4 +75,4 @@ fi
 set -f
 IFS='
 '
-exec quorlited $flags "$@" "${DATA_DIR:-/rqlite/file/data}"
+exec quorlited $flags "$@" ${data_dir:+"$data_dir"}

@@ -1,20 +1,23 @@
 """Tests the container image and the Compose files in deploy/ on a real Docker engine.
 
 A node's data must survive recreating its container. A cluster must survive the loss of a node, and stop within Docker's
-default timeout.
+default timeout. The documented commands for a test node, migrations and an import must work without local programs.
 
 Requires root, micromamba and Debian's package repository. harness/sandbox.py isolates Docker from this machine.
 """
 
+import contextlib
 import os
 import pathlib
 import shutil
+import sqlite3
 import time
 
 import pytest
 
 from harness import tools
-from harness.cluster import ROOT, output
+from harness.cluster import ROOT, output, wait_for
+from harness.pages import find_section_blocks
 from harness.sandbox import Sandbox, run_in_sandbox
 
 pytestmark = pytest.mark.containers
@@ -27,6 +30,8 @@ MINIMAL_COMPOSE = 'services: {quorlite: {image: "quorlite:latest", ports: ["127.
 # The HTTP ports in deploy/compose-cluster.yaml.
 CLUSTER_PORTS = (4001, 4011, 4021)
 DOCKER_STOP_TIMEOUT_S = 10
+PAGE = ROOT / "docs/operations/docker.md"
+TEST_NODE_PORT = 14001
 
 
 def install_tools():
@@ -120,6 +125,45 @@ def check_cluster(file):
     print(f"{file.name}: the cluster survived the loss of a node, and stopped in {seconds:.1f} s")
 
 
+def find_commands(heading):
+    return [commands for commands, _ in find_section_blocks(PAGE.read_text(), heading)]
+
+
+def check_test_node(directory):
+    start, migrate, download, reset, stop = find_commands("Run a test node")
+    (directory / "migrations").mkdir(parents=True)
+    (directory / "migrations/1_init.sql").write_text("CREATE TABLE pet(nick TEXT); INSERT INTO pet VALUES('Momo');")
+    volumes = output("docker", "volume", "list", "--quiet")
+    output("sh", "-ec", start + migrate + download, cwd=directory)
+    check_row(TEST_NODE_PORT)
+    output("docker", "exec", "quorlite-test", "quorlite", "-e", "INSERT INTO pet VALUES('Rex')")
+    output("sh", "-ec", reset, cwd=directory)
+    check_row(TEST_NODE_PORT)
+    output("sh", "-ec", stop)
+    wait_for(lambda: not output("docker", "ps", "--all", "--quiet"), "the removal of the test node's container")
+    assert output("docker", "volume", "list", "--quiet") == volumes, "the test node left a volume behind"
+    print("the test node was migrated, reset and removed")
+
+
+def check_import(directory):
+    (commands,) = find_commands("Import a database")
+    directory.mkdir()
+    with contextlib.closing(sqlite3.connect(directory / "export.sqlite")) as export:
+        export.executescript("PRAGMA journal_mode=WAL; CREATE TABLE pet(nick TEXT); INSERT INTO pet VALUES('Momo');")
+    with Project(ROOT / "deploy/compose.yaml"):
+        fetch("localhost:4001/readyz")
+        output("sh", "-ec", commands, cwd=directory)
+        check_row(4001)
+    print("imported a database from a mounted directory")
+
+
+def check_volume_names():
+    """Users would lose sight of their data if these names changed."""
+    for name, volume in (("compose.yaml", "quorlite_data"), ("compose-cluster.yaml", "quorlite-cluster_n1")):
+        config = Project(ROOT / "deploy" / name).run("config")
+        assert volume in config.split(), f"{name} has no volume {volume}: {config}"
+
+
 def check_build(clone, name):
     """Compose builds a missing image. The real Dockerfile needs Docker Hub, so this one extends the loaded image."""
     shutil.copytree(ROOT / "deploy", clone / "deploy", dirs_exist_ok=True)
@@ -136,6 +180,9 @@ def check_build(clone, name):
 
 def check_deployments(sandbox):
     start_docker(sandbox)
+    check_volume_names()
+    check_test_node(sandbox.scratch / "application")
+    check_import(sandbox.scratch / "export")
     minimal = sandbox.scratch / "minimal.yaml"
     minimal.write_text(MINIMAL_COMPOSE)
     check_single_node(ROOT / "deploy/compose.yaml")

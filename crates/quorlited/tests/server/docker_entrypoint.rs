@@ -88,6 +88,18 @@ fn flags_come_from_the_environment_and_then_the_arguments() {
 }
 
 #[test]
+fn ephemeral_node_gets_no_default_data_directory() {
+    for args in [&["-ephemeral", "-fk"], &["-fk", "--ephemeral=true"]] {
+        assert_eq!(run_entrypoint_for_lines(&[], args), [&DEFAULT_FLAGS[..], args].concat());
+    }
+    let disabled = run_entrypoint_for_lines(&[], &["-ephemeral", "-ephemeral=false"]);
+    assert_eq!(disabled.last().unwrap(), "/rqlite/file/data");
+    // The server rejects this combination, so nobody expects the data to be in that directory.
+    let explicit = run_entrypoint_for_lines(&[("DATA_DIR", "/data")], &["-ephemeral"]);
+    assert_eq!(explicit.last().unwrap(), "/data");
+}
+
+#[test]
 fn non_flag_arguments_are_executed_as_a_command() {
     assert_eq!(
         run_entrypoint_for_lines(&[("NODE_ID", "x")], &["echo", "a  b"]),
