@@ -32,8 +32,9 @@ use std::fmt::Display;
 use common::responses::undo::{ConflictGroup, ConflictKind, ConflictRow, SelectedEntry, UndoDetail, UndoReport};
 
 use crate::error::Error;
+use crate::schema::objects::MIGRATIONS_TABLE;
 use crate::storage::disk::TemporaryFile;
-use crate::undo::history::{History, MIGRATIONS_TABLE, read_schema, refuse};
+use crate::undo::history::{History, read_schema, refuse};
 use crate::undo::recording::{record_changes, take_recorded_changes, take_recorded_writes};
 use crate::undo::rehearsal::Rehearsal;
 use crate::undo::row::RaceOutcome;

@@ -7,6 +7,11 @@ pub(crate) const SELECT_COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1,
 pub(crate) const SELECT_STORED_COLUMNS: &str =
     "SELECT name FROM pragma_table_xinfo(?1, ?2) WHERE hidden=0 ORDER BY cid";
 pub(crate) const SELECT_PRIMARY_KEY: &str = "SELECT name FROM pragma_table_xinfo(?1, ?2) WHERE pk>0 ORDER BY pk";
+pub(crate) const SELECT_HAS_ROWID: &str = "SELECT name FROM pragma_table_list(?1) WHERE schema='main' AND NOT wr";
+const SELECT_PRIMARY_INDEX: &str = "SELECT name FROM pragma_index_list(?1, 'main') WHERE origin='pk'";
+
+/// The table in which `quorlite migrate` records the applied migrations.
+pub(crate) const MIGRATIONS_TABLE: &str = "quorlite_migrations";
 
 /// The kind of a schema object. The order is one in which objects can be created.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -108,6 +113,19 @@ pub(crate) fn unquote_name(token: &str) -> String {
 pub(crate) fn find_rowid_name(columns: &[String]) -> Option<&'static str> {
     let is_hidden = |name: &str| columns.iter().any(|column| column.eq_ignore_ascii_case(name));
     ["rowid", "_rowid_", "oid"].into_iter().find(|name| !is_hidden(name))
+}
+
+/// Returns a name for the hidden rowid of `table` in the main database. Returns `None` if the table has no rowid, if a
+/// column is an alias for the rowid, or if columns hide all of its names.
+pub(crate) fn find_hidden_rowid(connection: &Connection, table: &str) -> rusqlite::Result<Option<&'static str>> {
+    let list = |sql| query_names(connection, sql, [table, "main"]);
+    let has_row = |sql| query_names(connection, sql, [table]).map(|rows| !rows.is_empty());
+    // An INTEGER PRIMARY KEY, which is an alias for the rowid, is the only primary key without an index.
+    let has_rowid_alias = !list(SELECT_PRIMARY_KEY)?.is_empty() && !has_row(SELECT_PRIMARY_INDEX)?;
+    if has_rowid_alias || !has_row(SELECT_HAS_ROWID)? {
+        return Ok(None);
+    }
+    Ok(find_rowid_name(&list(SELECT_COLUMNS)?))
 }
 
 pub(crate) fn contains_name(names: &[String], name: &str) -> bool {

@@ -7,15 +7,12 @@ use protocol::changes::{Change, ChangeKind};
 
 use crate::callbacks::row_changes::TableWrite;
 use crate::error::Error;
-use crate::schema::objects::{SchemaObject, contains_name, list_objects};
+use crate::schema::objects::{MIGRATIONS_TABLE, SchemaObject, contains_name, list_objects};
 use crate::undo::journal::{Event, Journal, Period};
 use crate::undo::recording::{restart_recording, take_recorded_changes};
 use crate::undo::row::{Operation, RaceOutcome, RowChange, read_rowid};
 use crate::undo::schema::{KeyKind, Schema, Table, list_definitions};
 use crate::write::writer::DatabaseWriter;
-
-/// The table in which `quorlite migrate` records the applied migrations.
-pub(super) const MIGRATIONS_TABLE: &str = "quorlite_migrations";
 
 /// What an applied entry did, apart from its row changes.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,15 +7,14 @@ use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error};
 use crate::schema::identifier::quote_identifier;
 use crate::schema::objects::{
-    SELECT_COLUMNS, SELECT_PRIMARY_KEY, SELECT_STORED_COLUMNS, find_rowid_name, query_names, query_rows, quote_string,
+    SELECT_HAS_ROWID, SELECT_PRIMARY_KEY, SELECT_STORED_COLUMNS, find_hidden_rowid, query_names, query_rows,
+    quote_string,
 };
 
 /// Query for a table's definition, followed by its indexes and triggers. Their order determines the order in which the
 /// triggers run.
 const SELECT_DEFINITIONS: &str =
     "SELECT sql FROM sqlite_schema WHERE tbl_name=?1 COLLATE NOCASE AND sql IS NOT NULL ORDER BY type<>'table', rowid";
-const SELECT_HAS_ROWID: &str = "SELECT name FROM pragma_table_list(?1) WHERE schema='main' AND NOT wr";
-const SELECT_PRIMARY_INDEX: &str = "SELECT name FROM pragma_index_list(?1, 'main') WHERE origin='pk'";
 /// Query for the stored columns and their types. Outside a STRICT table, `ANY` would convert text to numbers.
 const SELECT_COLUMN_TYPES: &str = "SELECT c.name, iif(t.strict AND c.type='ANY', '', c.type) \
      FROM pragma_table_list(?1) AS t, pragma_table_xinfo(?1, 'main') AS c \
@@ -153,14 +152,8 @@ fn list_definitions(connection: &Connection, table: &str) -> rusqlite::Result<Ve
 
 /// Returns the columns to copy. They include the rowid, to which e.g. a full-text index may refer.
 fn list_columns(connection: &Connection, table: &str) -> rusqlite::Result<Vec<String>> {
-    let list = |sql| query_names(connection, sql, [table, "main"]);
-    let has_row = |sql| query_names(connection, sql, [table]).map(|rows| !rows.is_empty());
-    let mut columns = list(SELECT_STORED_COLUMNS)?;
-    // An INTEGER PRIMARY KEY, which is an alias for the rowid, is the only primary key without an index.
-    let has_rowid_alias = !list(SELECT_PRIMARY_KEY)?.is_empty() && !has_row(SELECT_PRIMARY_INDEX)?;
-    if has_row(SELECT_HAS_ROWID)? && !has_rowid_alias {
-        columns.extend(find_rowid_name(&list(SELECT_COLUMNS)?).map(str::to_owned));
-    }
+    let mut columns = query_names(connection, SELECT_STORED_COLUMNS, [table, "main"])?;
+    columns.extend(find_hidden_rowid(connection, table)?.map(str::to_owned));
     Ok(columns)
 }
 
