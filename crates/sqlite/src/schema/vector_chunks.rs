@@ -1,7 +1,7 @@
 //! Identifies the *chunk tables* of a `vec0` table, whose rowids must survive a SQL dump.
 //!
 //! sqlite-vec stores each chunk of `v` in one row of tables such as `v_vector_chunks00`, and finds that row by its
-//! `_rowid_`. The column named `rowid` has the same value, but is not an alias. An ordinary dump renumbers `_rowid_`, so
+//! `_rowid_`. The column named `rowid` has the same value, but is not an alias. SQLite's shell does not dump `_rowid_`, so
 //! once a chunk has been deleted, the restored rows would have the vectors and metadata of other rows.
 
 /// Returns the name of the `vec0` table if `name` and `definition` are those of one of its chunk tables.

@@ -22,6 +22,8 @@
 //!   Invalid UTF-8 cannot appear in SQL, so such text is written as `CAST(X'…' AS TEXT)`. Valid text never is, because
 //!   a UTF-16 database would read those bytes as UTF-16. For the same reason, a dump that contains such a cast fails in
 //!   a UTF-16 database.
+//! * If the database has a virtual table, hidden rowids are restored too, because e.g. a full-text index or the chunks
+//!   of a `vec0` table can refer to them. That also applies if the virtual table is not among the selected tables.
 //! * No value contains a raw line break, because SQLite's shell and Git convert CR LF to LF.
 
 use std::ops::ControlFlow;
@@ -35,11 +37,12 @@ use crate::clock::MonotonicClock;
 use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
 use crate::ffi::connection;
-use crate::ffi::statement::{CachedStatement, SqlError};
+use crate::ffi::statement::{CachedStatement, SqlError, to_sql_error};
 use crate::limits::accounting;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 use crate::schema::identifier::quote_identifier;
-use crate::schema::{vector_chunks, virtual_tables};
+use crate::schema::objects::find_hidden_rowid;
+use crate::schema::virtual_tables;
 use crate::storage::generations::Generation;
 use crate::system_tables::ReplicaState;
 use crate::transfer::strip;
@@ -52,6 +55,9 @@ mod tests {
 
 /// Output is buffered up to this size before it is passed to the sink.
 const CHUNK_BYTES: usize = 64 * 1024;
+
+/// SQLite's limit on the columns of a table, a result and an INSERT. A table of this width has no room for its rowid.
+const COLUMNS_MAX: usize = 2000;
 
 const HEX_DIGITS: &[u8; 16] = b"0123456789ABCDEF";
 
@@ -89,6 +95,8 @@ const SELECT_SHADOW_TABLES: &str = "SELECT shadow.name FROM pragma_table_list(?1
     AND lower(substr(shadow.name, 1, length(owner.name) + 1))=lower(owner.name) || '_'";
 
 const SELECT_HAS_ROWID: &str = "SELECT NOT wr FROM pragma_table_list(?1) WHERE schema='main'";
+
+const SELECT_HAS_VIRTUAL_TABLE: &str = "SELECT 1 FROM sqlite_schema WHERE type='table' AND rootpage=0 LIMIT 1";
 
 const SELECT_HAS_SEQUENCE: &str = "SELECT 1 FROM sqlite_schema WHERE name='sqlite_sequence'";
 
@@ -189,6 +197,11 @@ impl Dump {
     fn write_all(&self, writer: &mut DumpWriter<'_>) -> Result<(), DumpError> {
         self.check_requested_tables_exist()?;
         writer.push(b"PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n")?;
+        let mut has_virtual_table = false;
+        self.for_each_row(SELECT_HAS_VIRTUAL_TABLE, None, |_| {
+            has_virtual_table = true;
+            Ok(())
+        })?;
         let mut is_schema_writable = false;
         for table in self.list_tables()? {
             match table.kind {
@@ -205,7 +218,12 @@ impl Dump {
                 TableKind::Statistics => writer.push(b"ANALYZE \"sqlite_master\";")?,
             }
             writer.push(b";\n")?;
-            self.write_rows(&table, writer)?;
+            let rowid_name = if has_virtual_table && table.kind == TableKind::Ordinary {
+                find_hidden_rowid(self.snapshot_guard.connection(), &table.name).map_err(to_sql_error)?
+            } else {
+                None
+            };
+            self.write_rows(&table, rowid_name, writer)?;
         }
         if !self.is_requested(b"sqlite_sequence") {
             self.write_requested_sequences(writer)?;
@@ -299,7 +317,13 @@ impl Dump {
         self.requested.is_empty() || self.requested.iter().any(is_name)
     }
 
-    fn write_rows(&self, table: &Table, writer: &mut DumpWriter<'_>) -> Result<(), DumpError> {
+    /// Writes the rows of `table`. If `rowid_name` is set, they include their rowids under that name.
+    fn write_rows(
+        &self,
+        table: &Table,
+        rowid_name: Option<&str>,
+        writer: &mut DumpWriter<'_>,
+    ) -> Result<(), DumpError> {
         let mut columns = Vec::new();
         self.for_each_row(SELECT_COLUMNS, Some(&table.name), |cells| {
             if let [CellRef::Text(column)] = cells {
@@ -314,10 +338,11 @@ impl Dump {
         })?;
         // NOT INDEXED makes SQLite scan the table in key order, rather than use a covering index.
         let not_indexed = if has_rowid { " NOT INDEXED" } else { "" };
-        let mut columns = columns.join(",");
+        let rowid_name = rowid_name.filter(|_| columns.len() < COLUMNS_MAX);
+        columns.extend(rowid_name.map(str::to_owned));
+        let columns = columns.join(",");
         let name = quote_identifier(&table.name);
-        let insert = if has_rowid && vector_chunks::find_owner(&table.name, &lossy_string(&table.sql)).is_some() {
-            columns.push_str(",_rowid_");
+        let insert = if rowid_name.is_some() {
             format!("INSERT INTO {name}({columns}) VALUES(")
         } else {
             format!("INSERT INTO {name} VALUES(")

@@ -338,6 +338,56 @@ fn virtual_tables_round_trip() {
 }
 
 #[test]
+fn indexes_that_refer_to_hidden_rowids_find_the_same_rows() {
+    let fixture = Fixture::new(
+        "CREATE TABLE note(id TEXT PRIMARY KEY, body); CREATE TABLE place(ROWID, _rowid_ AS (0), name);
+         INSERT INTO note VALUES('a', 'ash'), ('b', 'birch'), ('c', 'cedar'); DELETE FROM note WHERE id='a';
+         INSERT INTO place(oid, rowid, name) VALUES(7, 1, 'pond');
+         CREATE VIRTUAL TABLE search USING fts5(body, content=note); INSERT INTO search(search) VALUES('rebuild');
+         CREATE VIRTUAL TABLE area USING rtree(id, x0, x1); INSERT INTO area VALUES(7, 0, 1);",
+    );
+    let restored = fixture.dump_and_restore();
+    for (sql, expected) in [
+        (
+            "SELECT id FROM search('birch') JOIN note ON note.rowid=search.rowid",
+            "b",
+        ),
+        ("SELECT name FROM area JOIN place ON place.oid=area.id", "pond"),
+    ] {
+        assert_eq!(
+            query_rows(&restored, sql),
+            [[Value::Text(expected.to_owned())]],
+            "{sql}"
+        );
+    }
+}
+
+#[test]
+fn only_hidden_rowids_with_a_free_name_and_column_are_dumped() {
+    let list_columns = |count| Vec::from_iter((0..count).map(|number| format!("c{number}"))).join(",");
+    for (definition, is_dumped) in [
+        ("(c0)".to_owned(), true),
+        ("(c0 INTEGER PRIMARY KEY DESC)".to_owned(), true),
+        (format!("({})", list_columns(1999)), true),
+        (format!("({})", list_columns(2000)), false),
+        ("(c0 INTEGER PRIMARY KEY AUTOINCREMENT)".to_owned(), false),
+        ("(c0 PRIMARY KEY) WITHOUT ROWID".to_owned(), false),
+        ("(c0, rowid, _rowid_, oid)".to_owned(), false),
+    ] {
+        let fixture = Fixture::new(&format!(
+            "CREATE TABLE t{definition}; INSERT INTO t(c0) VALUES(1); ANALYZE"
+        ));
+        let plain = fixture.dump(&["t"]);
+        assert!(plain.contains("INSERT INTO \"t\" VALUES(1"), "{definition}");
+        let create = "CREATE VIRTUAL TABLE f USING fts5(a)";
+        fixture.writer.execute_batch(create).unwrap();
+        assert_eq!(fixture.dump(&["t"]) != plain, is_dumped, "{definition}");
+        assert!(fixture.dump(&[]).contains("INSERT INTO \"sqlite_stat1\" VALUES("));
+        assert_same_rows(&fixture, &fixture.dump_and_restore(), "SELECT c0 FROM t");
+    }
+}
+
+#[test]
 fn selected_virtual_table_is_dumped_with_its_shadow_tables() {
     let fixture = Fixture::new(
         "CREATE VIRTUAL TABLE notes USING fts5(a); INSERT INTO notes VALUES('the cat');
