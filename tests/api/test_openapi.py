@@ -21,7 +21,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 MIN_INDEX_MAX = ("minimum: 0, maximum: 9223372036854775807", "minimum: 0, maximum: 5")
 CHECKS = "status_code_conformance,content_type_conformance,response_schema_conformance"
 # Endpoints that reconfigure the node or serve web pages. They have their own tests.
-EXCLUDED_PATHS = "^/(remove|leader|boot|db/load|db/backup|console|)$"
+EXCLUDED_PATHS = "^/(remove|leader|boot|db/load|db/backup|dump|console|)$"
 TIMEOUT_S = 900
 
 

@@ -43,7 +43,7 @@ use crate::libsql::transport::{JSON_CONTENT_TYPE, Keyed, ok_response, protocol_e
 use crate::request::ApiRequest;
 use crate::response::{ApiResponse, Payload};
 
-pub use self::rejection::{reject_request, unavailable_response};
+pub use self::rejection::{has_other_namespace, namespace_response, reject_request, unavailable_response};
 
 #[cfg(test)]
 mod tests;

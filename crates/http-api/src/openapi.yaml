@@ -1592,6 +1592,23 @@ paths:
       parameters: *legacy
       requestBody: *old
       responses: *pipelined
+  /dump:
+    get:
+      tags: [libsql]
+      summary: Download a SQL dump
+      description: An alias of /db/backup?fmt=sql, with the same parameters and the same permission.
+      operationId: dump
+      responses:
+        "200":
+          description: The dump.
+          content:
+            application/sql: { schema: { type: string } }
+        "301": { $ref: "#/components/responses/Redirect" }
+        "400": { $ref: "#/components/responses/HranaError" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "500": { $ref: "#/components/responses/Text" }
+        "503": { $ref: "#/components/responses/RetryLater" }
   /version:
     get:
       tags: [libsql]

@@ -3,8 +3,8 @@
 //! The checks run in the following order. Below each check is the status of the response if the request stops there.
 //!
 //! ```text
-//!  OPTIONS? ─► cross-site? ─► query string ─► route? ─► permission ─► method ─► starting? ─► endpoint
-//!    200          403            400           404         401          405         503
+//!  OPTIONS? ─► cross-site? ─► namespace, query string ─► route? ─► permission ─► method ─► starting? ─► endpoint
+//!    200          403                  400                404         401          405         503
 //! ```
 
 use std::net::SocketAddr;
@@ -115,6 +115,12 @@ fn required_permission(head: &Parts, route: Option<&ApiRoute>) -> Permission {
     route.map_or(Permission::Public, |route| route.permission)
 }
 
+/// Returns whether a request reaches the database through one of libSQL's endpoints.
+fn accesses_libsql_database(head: &Parts, route: Option<&ApiRoute>) -> bool {
+    let is_libsql = |route: &ApiRoute| libsql::has_route(route.path) || route.path == transfer::DUMP_PATH;
+    socket::is_upgrade(head) || route.is_some_and(|route| route.permission != Permission::Public && is_libsql(route))
+}
+
 /// Returns what a follower does with a request that only the leader can run.
 fn non_leader_policy(head: &Parts, params: &Params) -> NonLeaderPolicy {
     if params.has_flag("redirect") {
@@ -142,6 +148,9 @@ pub async fn dispatch(
     let route = ApiRoute::find(head.uri.path(), &head.method);
     if let Err(error) = check_cross_site(&state, &head, required_permission(&head, route)) {
         return ApiResponse::failure(StatusCode::FORBIDDEN, error);
+    }
+    if libsql::has_other_namespace(&head.headers) && accesses_libsql_database(&head, route) {
+        return libsql::namespace_response();
     }
     let params = Params::parse(head.uri.query().unwrap_or_default());
     let params = match params.map(|params| params.with_default_level(state.options.default_read_level)) {

@@ -3,6 +3,7 @@
 //! | endpoint | purpose |
 //! | --- | --- |
 //! | `GET /db/backup` | Downloads the leader's database, or this node's with `noleader`. `at` selects a point in time. |
+//! | `GET /dump` | libSQL's name for `/db/backup?fmt=sql`. |
 //! | `POST /db/load` | Loads a SQLite file or SQL dump of any size on every node. |
 //! | `POST /boot` | Replaces the database of a single-node cluster, bypassing the log. |
 
@@ -43,9 +44,13 @@ mod tests {
 #[rustfmt::skip]
 pub const ROUTES: &[ApiRoute] = &[
     plain_route("/db/backup", Prefix, GET, Permission::Backup, Open(|request, backend| Box::pin(handle_backup(request, backend)))),
+    plain_route(DUMP_PATH, Exactly, GET, Permission::Backup, Open(|request, backend| Box::pin(handle_backup(request, backend)))),
     json_route("/db/load", Prefix, POST, Permission::Load, Open(|request, backend| Box::pin(handle_load(request, &backend.service)))),
     plain_route("/boot", Exactly, POST, Permission::Load, Open(|request, backend| Box::pin(handle_boot(request, &backend.service)))),
 ];
+
+/// The path that `.dump` in libSQL's shell requests.
+pub const DUMP_PATH: &str = "/dump";
 
 const BINARY_CONTENT_TYPE: &str = "application/octet-stream";
 const SQL_CONTENT_TYPE: &str = "application/sql";
@@ -66,7 +71,11 @@ enum BackupParamError {
 
 /// Streams a backup.
 async fn handle_backup(request: &mut ApiRequest, backend: &Backend) -> HandlerResult {
-    let options = match parse_backup_options(&request.params) {
+    let format = match request.uri.path() {
+        DUMP_PATH => "sql".to_owned(),
+        _ => request.params.text("fmt").unwrap_or_default().to_lowercase(),
+    };
+    let options = match parse_backup_options(format, &request.params) {
         Ok(options) => options,
         Err(invalid @ BackupParamError::VacuumWithFormat) => {
             return Err(ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, invalid).into());
@@ -144,9 +153,8 @@ pub(super) fn parse_restore_request(params: &Params) -> RestoreRequest {
     }
 }
 
-/// Parses the backup options from the query string.
-fn parse_backup_options(params: &Params) -> Result<BackupRequest, BackupParamError> {
-    let format = params.text("fmt").unwrap_or_default().to_lowercase();
+/// Parses the options of a backup in `format` from the query string.
+fn parse_backup_options(format: String, params: &Params) -> Result<BackupRequest, BackupParamError> {
     let form = match (format.as_str(), params.has_flag("vacuum")) {
         ("sql" | "delete", true) => return Err(BackupParamError::VacuumWithFormat),
         ("sql", false) => BackupFormat::Sql,

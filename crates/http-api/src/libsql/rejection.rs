@@ -1,12 +1,28 @@
 //! Rejects libSQL requests as a whole, without running any of their statements.
 
-use hyper::StatusCode;
+use hyper::header::HeaderName;
+use hyper::{HeaderMap, StatusCode};
 use service::{Error, FailureKind};
 
-use crate::libsql::message::{CursorBody, PipelineBody, StreamRequest, parse_message};
+use crate::libsql::message::{CursorBody, HranaProtocolError, PipelineBody, StreamRequest, parse_message};
 use crate::libsql::stream::StreamState;
-use crate::libsql::transport::error_response;
+use crate::libsql::transport::{error_response, protocol_error_response};
 use crate::response::ApiResponse;
+
+/// The header with which a client selects one of the databases of libSQL's server.
+static NAMESPACE_HEADER: HeaderName = HeaderName::from_static("x-namespace");
+
+/// Returns whether a request is meant for another database. It must not run against the cluster's only database.
+pub fn has_other_namespace(headers: &HeaderMap) -> bool {
+    headers.get_all(&NAMESPACE_HEADER).iter().any(|name| name != "default")
+}
+
+/// Returns the response for a request that [is meant for another database](has_other_namespace).
+pub fn namespace_response() -> ApiResponse {
+    let message = "namespaces other than \"default\" are not supported; use a separate cluster for each database, and \
+                   remove the x-namespace header";
+    protocol_error_response(&HranaProtocolError(message.to_owned()))
+}
 
 /// Returns the response for a request that was not executed because of a temporary `error`.
 pub fn unavailable_response(error: Error) -> ApiResponse {

@@ -532,6 +532,40 @@ async fn unpaired_surrogates_are_replaced_as_in_the_http_api() {
 }
 
 #[tokio::test]
+async fn other_namespaces_are_rejected_at_every_entrance() {
+    let server = TestServer::start_leader().await;
+    server.post("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    let statement = json!({"sql": "INSERT INTO t VALUES(1)"});
+    let pipeline = json!({"requests": [{"type": "execute", "stmt": statement}, {"type": "close"}]});
+    let batch = json!({"batch": {"steps": [{"stmt": statement}]}});
+    let requests = [
+        ("POST", "/v2/pipeline", pipeline.to_string()),
+        ("POST", "/v3/pipeline", pipeline.to_string()),
+        ("POST", "/v3/cursor", batch.to_string()),
+        ("POST", "/v1/batch", batch.to_string()),
+        ("POST", "/v1/execute", json!({"stmt": statement}).to_string()),
+        ("POST", "/", json!({"statements": [statement["sql"]]}).to_string()),
+        ("GET", "/dump", String::new()),
+    ];
+    for (namespace, status, rows) in [("test", 400, "0"), ("default", 200, "6")] {
+        let headers = [("x-namespace", namespace)];
+        for (method, path, body) in &requests {
+            let response = server.send(method.parse().unwrap(), path, &headers, body).await;
+            assert_eq!(response.status, status, "{path}: {}", response.body);
+            assert_eq!(response.body.contains("x-namespace"), status == 400, "{path}");
+        }
+        for path in ["/", "/readyz"] {
+            match connect_websocket(&server, path, &headers).await {
+                Err(tungstenite::Error::Http(rejected)) => assert_eq!(rejected.status(), status, "{path}"),
+                connected => assert!(connected.is_ok() && status == 200, "{path}"),
+            }
+        }
+        let counted = server.get("/db/query?q=SELECT+count(*)+FROM+t").await.body;
+        assert!(counted.contains(&format!("[[{rows}]]")), "{counted}");
+    }
+}
+
+#[tokio::test]
 async fn cross_origin_websocket_is_rejected() {
     let server = TestServer::start_leader().await;
     for headers in [

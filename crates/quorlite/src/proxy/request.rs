@@ -189,7 +189,7 @@ impl PendingRequest {
     /// responses are returned unchanged.
     pub fn accesses_database(&self) -> bool {
         let path = self.head.uri.path();
-        path.starts_with("/db/") || LIBSQL_PATHS.contains(&path)
+        path.starts_with("/db/") || path == "/dump" || LIBSQL_PATHS.contains(&path)
     }
 }
 

@@ -257,6 +257,7 @@ const PERMISSIONS: &[(&str, Permission)] = &[
     ("/console", Permission::Public),
     ("/console", Permission::Ui),
     ("/db/backup", Permission::Backup),
+    ("/dump", Permission::Backup),
     ("/db/load", Permission::Load),
     ("/boot", Permission::Load),
     ("/quorlite/backups", Permission::Backup),

@@ -36,6 +36,25 @@ fn retry_policy_depends_on_method_and_url() {
 }
 
 #[test]
+fn dumps_fail_over_like_backups() {
+    for (line, expected) in [
+        ("GET /db/backup", true),
+        ("GET /dump?tables=t", true),
+        ("GET /status", false),
+    ] {
+        let request = PendingRequest {
+            head: make_request_head(line, &[]),
+            policy: RetryPolicy::Always,
+            buffered: Bytes::new(),
+            rest: None,
+            is_buffered: true,
+            _permit: None,
+        };
+        assert_eq!(request.accesses_database(), expected, "{line}");
+    }
+}
+
+#[test]
 fn only_sql_that_needs_the_leader_is_sent_to_it() {
     for (line, expected) in [
         ("POST /db/execute", true),

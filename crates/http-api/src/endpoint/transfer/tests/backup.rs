@@ -19,6 +19,16 @@ async fn start_server_with_tables() -> TestServer {
 }
 
 #[tokio::test]
+async fn dump_is_an_alias_of_the_sql_backup() {
+    let server = start_server_with_tables().await;
+    let expected = server.get("/db/backup?fmt=sql").await.body;
+    for target in ["/dump", "/dump?preserve_row_ids=true", "/dump?fmt=binary"] {
+        let response = server.get(target).await;
+        assert_eq!((response.status, &response.body), (200, &expected), "{target}");
+    }
+}
+
+#[tokio::test]
 async fn each_format_has_its_content_type() {
     let server = start_server_with_tables().await;
     for (query, prefix, content_type) in [
