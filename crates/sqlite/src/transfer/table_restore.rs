@@ -41,8 +41,8 @@ use crate::read::monitor::QueryCancelToken;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 use crate::schema::identifier::quote_identifier;
 use crate::schema::objects::{
-    ObjectKind, SELECT_COLUMNS, SELECT_PRIMARY_KEY, SELECT_STORED_COLUMNS, contains_name, find_rowid_name,
-    list_objects, query_names, query_rows, quote_string, read_encoding,
+    MIGRATIONS_TABLE, ObjectKind, SELECT_COLUMNS, SELECT_PRIMARY_KEY, SELECT_STORED_COLUMNS, contains_name,
+    find_rowid_name, list_objects, query_names, query_rows, quote_string, read_encoding,
 };
 use crate::schema::virtual_tables;
 use crate::storage::disk::ScratchDir;
@@ -131,6 +131,8 @@ impl TableRestore {
             let has_all_past_rows = |name: &str| comparison.has_all_past_rows(name).map_err(convert);
             let report = check_schema(options, &current_objects, &past_objects, &restored, has_all_past_rows)?;
             plan.warnings.extend(report.warnings);
+            let history_warning = comparison.check_migration_history(&plan.tables).map_err(convert)?;
+            plan.warnings.extend(history_warning);
             plan.notes = report.notes;
             Ok(Self {
                 plan,
@@ -385,6 +387,31 @@ impl<'c> Comparison<'c> {
         Ok(plan)
     }
 
+    /// Returns a warning if `changes` may revert a migration that still counts as applied. A later migration would then
+    /// run against a schema that it was not written for.
+    fn check_migration_history(&self, changes: &[TableChange]) -> rusqlite::Result<Option<String>> {
+        if find_table(&self.restored, MIGRATIONS_TABLE).is_some() {
+            return Ok(None);
+        }
+        let count_migrations = |tables| match find_table(tables, MIGRATIONS_TABLE) {
+            Some(history) if history.is_ordinary => self.count_rows(&history.qualified_name()).map(Some),
+            _ => Ok(None),
+        };
+        let applied = count_migrations(&self.current)?;
+        // A table or an index is often dropped by hand, so its return counts only after a recorded migration.
+        let has_later_migration = applied > count_migrations(&self.past)?;
+        let is_suspect = |change: &String| has_later_migration || change.starts_with("redefine table ");
+        let Some(table) = changes.iter().find(|table| table.schema_changes.iter().any(is_suspect)) else {
+            return Ok(None);
+        };
+        let history = applied.map_or("your migration tool's history table", |_| MIGRATIONS_TABLE);
+        Ok(Some(format!(
+            "the restore changes the definition of {}; if that reverts a migration, {history} must be restored too, or \
+             later migrations can destroy data; see docs/operations/disaster-recovery.md#revert-a-bad-migration",
+            table.name
+        )))
+    }
+
     /// Returns the past tables that directly or indirectly reference a restored table, and are not restored.
     fn list_child_tables(&self) -> rusqlite::Result<Vec<&Table>> {
         let mut candidates = Vec::new();
@@ -446,11 +473,14 @@ impl<'c> Comparison<'c> {
         };
         let mut columns = self.list_names(SELECT_STORED_COLUMNS, past)?;
         let current_columns = self.list_names(SELECT_COLUMNS, current)?;
-        columns.retain(|column| contains_name(&current_columns, column));
+        let is_missing = |column: &String| !contains_name(&current_columns, column);
+        let restores_column = find_table(&self.restored, &past.name).is_some() && columns.iter().any(is_missing);
+        columns.retain(|column| !is_missing(column));
         let same_values = join_terms(&columns, |column| {
             format!("+a.{column} IS +b.{column} COLLATE BINARY AND typeof(a.{column})=typeof(b.{column})")
         });
-        change.rows_updated = count_matches(&past_name, &current_name, &format!("NOT ({same_values})"))?;
+        let is_updated = format!("({} OR NOT ({same_values}))", u8::from(restores_column));
+        change.rows_updated = count_matches(&past_name, &current_name, &is_updated)?;
         change.rows_inserted -= count_matches(&past_name, &current_name, "1")?;
         change.rows_deleted -= count_matches(&current_name, &past_name, "1")?;
         Ok(change)

@@ -413,7 +413,8 @@ fn statements_that_the_restore_breaks_are_reported() {
             &["SELECT statements on f fail", "'rebuild'"],
         ),
     ] {
-        Fixture::new(setup, &format!("ALTER TABLE t ADD COLUMN b; {later}")).assert_warnings("t", expected);
+        let expected = [expected, &["changes the definition of t"]].concat();
+        Fixture::new(setup, &format!("ALTER TABLE t ADD COLUMN b; {later}")).assert_warnings("t", &expected);
     }
     let setup = format!("{setup} CREATE TRIGGER r AFTER INSERT ON t BEGIN INSERT INTO log VALUES(new.a); END;");
     Fixture::new(&setup, "DROP VIEW broken; ALTER TABLE log RENAME TO events").assert_warnings(
@@ -427,7 +428,44 @@ fn statements_that_the_restore_breaks_are_reported() {
         "CREATE TABLE p(a UNIQUE); CREATE TABLE t(a REFERENCES p(a));",
         "ALTER TABLE p RENAME TO q",
     )
-    .assert_warnings("t", &["without its parent table p"]);
+    .assert_warnings("t", &["without its parent table p", "changes the definition of t"]);
+}
+
+#[test]
+fn reverting_a_migration_without_its_history_is_reported() {
+    let table = "CREATE TABLE t(a, b);";
+    let with_history = format!("{table} CREATE TABLE quorlite_migrations(name);");
+    let redefine = "ALTER TABLE t DROP COLUMN b;";
+    let record = "CREATE TABLE IF NOT EXISTS quorlite_migrations(name); INSERT INTO quorlite_migrations VALUES('2');";
+    let named = &["quorlite_migrations must be restored too"][..];
+    for (setup, later, expected) in [
+        (table, redefine.to_owned(), &["history table must be restored too"][..]),
+        (table, format!("{redefine}{record}"), named),
+        (&with_history, redefine.to_owned(), named),
+        (&with_history, format!("DROP TABLE t; {record}"), named),
+        (&with_history, format!("CREATE INDEX i ON t(a); {record}"), named),
+        (&with_history, "DROP TABLE t".to_owned(), &[]),
+        (&with_history, format!("INSERT INTO t VALUES(1, 1); {record}"), &[]),
+    ] {
+        Fixture::new(setup, &later).assert_warnings("t", expected);
+    }
+    let fixture = Fixture::new(&with_history, &format!("{redefine}{record}"));
+    assert_eq!(
+        fixture.restore(&["t", "quorlite_migrations"]).unwrap().warnings,
+        [""; 0]
+    );
+}
+
+#[test]
+fn rows_that_regain_a_column_count_as_updated() {
+    let fixture = Fixture::new(
+        "CREATE TABLE t(id INTEGER PRIMARY KEY, email); INSERT INTO t VALUES(1, 'a'), (2, 'b'), (3, 'c');
+         CREATE TABLE child(t REFERENCES t, extra); INSERT INTO child VALUES(1, 1);",
+        "ALTER TABLE t DROP COLUMN email; ALTER TABLE child DROP COLUMN extra; DELETE FROM t WHERE id=3;",
+    );
+    let plan = fixture.restore(&["t"]).unwrap();
+    assert_eq!(summarize(&plan.tables), ["t +1 ~2 -0"]);
+    assert_eq!(plan.child_tables, []);
 }
 
 #[test]
