@@ -174,10 +174,10 @@ impl ApiClient {
                     }
                 }
                 // This request may have taken effect, so do not retry it. Switch hosts anyway, so that the next request
-                // does not wait for the same node. Do not switch after a request with the short timeout, because even a
+                // does not wait for the same node. Do not switch after a request with a short timeout, because even a
                 // healthy node can exceed that timeout.
                 Err(error @ (ClientError::ConnectionLost(_) | ClientError::Timeout(_))) if host_count > 1 => {
-                    if request.timeout != RequestTimeout::Short {
+                    if matches!(request.timeout, RequestTimeout::Default | RequestTimeout::None) {
                         self.fail_over(&format!("{}: {error}", self.host()));
                     }
                     return Err(error);
@@ -309,7 +309,9 @@ impl ApiClient {
         short_timeout.record_latency(match request.timeout {
             RequestTimeout::Short => started.elapsed(),
             // Beyond a plausible round trip, the time was probably spent on executing the request.
-            RequestTimeout::Default | RequestTimeout::None => started.elapsed().min(SHORT_TIMEOUT_MIN),
+            RequestTimeout::Default | RequestTimeout::None | RequestTimeout::Until(_) => {
+                started.elapsed().min(SHORT_TIMEOUT_MIN)
+            }
         });
         self.short_timeout.set(short_timeout);
         match result {
@@ -324,6 +326,7 @@ impl ApiClient {
         match request.timeout {
             RequestTimeout::Default => Some(self.nodes.settings().timeout),
             RequestTimeout::None => None,
+            RequestTimeout::Until(deadline) => Some(deadline.saturating_duration_since(Instant::now())),
             RequestTimeout::Short => Some(self.short_timeout.get().current().min(self.nodes.settings().timeout)),
         }
     }
@@ -405,6 +408,8 @@ pub enum RequestTimeout {
     None,
     /// One second plus a few round trips, for lookups that must not stall an interactive user.
     Short,
+    /// The time that remains until a deadline, for optional work that consists of several requests.
+    Until(Instant),
 }
 
 impl<'a> OutgoingRequest<'a> {

@@ -2,7 +2,7 @@
 //!
 //! The connected node collects the lists of all members, so the client needs only one address. The client has no health
 //! rules of its own. It adds a problem only if there is no list to print: if the node does not respond, or if the server is
-//! rqlite.
+//! rqlite. After the problems, it prints notes about [outdated planner statistics](statistics).
 
 use std::io::{self, Write as _};
 use std::process::ExitCode;
@@ -12,9 +12,11 @@ use common::responses::activity::{Health, HealthReport, Problem};
 
 use crate::arguments::ConnectionArguments;
 use crate::client::{ApiClient, ClientError, Member, OutgoingRequest, StatusCode};
+use crate::doctor::statistics::list_statistics_notes;
 use crate::output::text::replace_control_chars;
 use crate::report::Received;
 
+pub mod statistics;
 #[cfg(test)]
 mod tests;
 
@@ -46,7 +48,9 @@ pub fn main(arguments: &DoctorArguments) -> ExitCode {
 
 fn fetch_and_print_report(arguments: &DoctorArguments) -> anyhow::Result<Health> {
     let client = ApiClient::new(arguments.connection.resolve()?)?;
-    let report = match fetch_health_report(&client) {
+    let fetched = fetch_health_report(&client);
+    let is_reachable = fetched.is_ok();
+    let report = match fetched {
         // The node cannot report this problem itself, because no connection to it succeeds.
         Err(ClientError::Connect(reason)) if is_expired_certificate_error(&reason) => {
             HealthReport::from_problems(vec![describe_expired_certificate(client.host(), reason)]).into()
@@ -72,6 +76,12 @@ fn fetch_and_print_report(arguments: &DoctorArguments) -> anyhow::Result<Health>
         format_health_report(&report)
     };
     writeln!(io::stdout(), "{text}")?;
+    if is_reachable && !arguments.json {
+        for note in list_statistics_notes(&client) {
+            // A note never changes the exit status.
+            let _ = writeln!(io::stdout(), "\n{note}");
+        }
+    }
     Ok(report.status)
 }
 

@@ -8,6 +8,7 @@ use common::responses::activity::Health;
 
 use crate::admin::status::summarize_nodes;
 use crate::client::{ApiClient, ClientError, Member, OutgoingRequest, RequestTimeout};
+use crate::doctor::statistics::list_statistics_notes;
 use crate::doctor::{fetch_health_report, format_health_report};
 use crate::shell::import;
 use crate::shell::session::Session;
@@ -30,7 +31,9 @@ pub fn check_cluster_health(session: &mut Session, _argument: &str) -> Result<()
     if report.status != Health::Healthy {
         session.record_error();
     }
-    session.print(&format_health_report(&report))
+    session.print(&format_health_report(&report))?;
+    let notes = list_statistics_notes(&session.client);
+    notes.iter().try_for_each(|note| session.print(note))
 }
 
 /// Prints the role and the state of each of `members` as a table.

@@ -251,6 +251,82 @@ QUERY PLAN
 }
 
 #[test]
+fn doctor_names_the_tables_that_have_outgrown_their_statistics() {
+    let node = Node::start();
+    let fill = |table: &str, rows: u32| {
+        node.execute(&format!(
+            "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < {rows}) INSERT INTO {table} SELECT i FROM n"
+        ))
+    };
+    let run_doctor = |options: &[&str]| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+        command.args(["doctor", "-H", &node.http_address()]).args(options);
+        let output = command.output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    assert_eq!(run_doctor(&[]), "No problems found.\n");
+
+    // Each table has a number of rows before ANALYZE, and a number of rows that are added afterward.
+    let tables = [
+        ("\"order\"", 4, 9996),
+        ("small", 4, 9995),
+        ("tenfold", 1100, 9900),
+        ("ninefold", 1100, 9899),
+        ("with_partial", 2000, 9000),
+    ];
+    for (table, rows, _) in tables {
+        node.execute(&format!("CREATE TABLE {table}(a)"));
+        fill(table, rows);
+    }
+    node.execute("CREATE INDEX few ON with_partial(a) WHERE a = 1");
+    node.execute("CREATE VIRTUAL TABLE search USING fts4(a); INSERT INTO search VALUES('word')");
+    node.execute("ANALYZE");
+    node.execute("CREATE TABLE unanalyzed(a)");
+    for (table, _, rows) in tables
+        .into_iter()
+        .chain([("search", 0, 10_000), ("unanalyzed", 0, 10_000)])
+    {
+        fill(table, rows);
+    }
+    for output in [run_doctor(&[]), node.execute(".doctor")] {
+        let (_, notes) = output.split_once("No problems found.").unwrap();
+        let commands = Vec::from_iter(notes.lines().filter_map(|line| Some(line.split_once("run: ")?.1)));
+        assert_eq!(commands, ["ANALYZE \"order\"", "ANALYZE tenfold"], "{output}");
+    }
+    serde_json::from_str::<serde_json::Value>(&run_doctor(&["--json"])).unwrap();
+    node.execute("ANALYZE \"order\"; ANALYZE tenfold");
+    assert_eq!(run_doctor(&[]), "No problems found.\n");
+}
+
+#[test]
+fn doctor_does_not_wait_for_a_query_that_hangs() {
+    use std::io::{BufRead as _, BufReader, Write as _};
+
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let (sender, queries) = std::sync::mpsc::channel();
+    std::thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            let lines = BufReader::new(&client).lines().map_while(Result::ok);
+            let head = String::from_iter(lines.take_while(|line| !line.is_empty()));
+            if head.contains("/db/query") {
+                sender.send(client).unwrap();
+            } else {
+                let body = r#"{"status": "healthy", "problems": []}"#;
+                write!(client, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n{body}").unwrap();
+            }
+        }
+    });
+    let started = std::time::Instant::now();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+    let output = command.args(["doctor", "-H", &address]).output().unwrap();
+    assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
+    assert!(started.elapsed().as_secs() < 20, "{:?}", started.elapsed());
+    assert_eq!(queries.try_iter().count(), 1);
+}
+
+#[test]
 fn doctor_exits_with_the_code_of_the_most_urgent_problem() {
     let run_doctor = |host: &str| {
         let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_quorlite"));
