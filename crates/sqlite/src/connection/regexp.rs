@@ -3,18 +3,25 @@
 //! A pattern that exceeds the size limit makes a write fail, so all nodes must accept the same patterns (invariant D3).
 //! However, the `regex` crate limits the memory of the automaton, whose states are twice as large on 64 bits. For example,
 //! `\w{30}` fits only on 32 bits. A 32-bit node therefore computes whether a pattern would fit on 64 bits.
+//!
+//! SQLite keeps every pattern of a statement until the statement ends, so the patterns and their search caches count
+//! toward the statement's memory limit (invariant D12). Only the engine of `regex` reports their size. A write compiles
+//! a pattern again for each row if there is no room to keep it, so that it also succeeds on a replica with less memory.
 
 use std::borrow::Cow;
 
+use parking_lot::Mutex;
 use protocol::rows::CellRef;
-use regex::{Regex, RegexBuilder};
+use regex_automata::Input;
+use regex_automata::meta::{Cache, Regex};
 use regex_automata::nfa::thompson::{Compiler, Config, WhichCaptures};
 use regex_automata::util::syntax;
 use rusqlite::Connection;
 use rusqlite::types::Value;
 
 use crate::error::Error;
-use crate::ffi::scalar::{self, Call, ScalarFunction};
+use crate::ffi::scalar::{self, Call, CallError, ScalarFunction};
+use crate::limits::accounting::{CacheCharge, MemoryCharge};
 
 #[cfg(test)]
 mod tests;
@@ -25,6 +32,9 @@ const REGEXP_COMPILED_BYTES_MAX: usize = 1 << 20;
 /// Maximum length of a `REGEXP` pattern. The parser runs before the compiled size is known, and it needs about 4 KB for
 /// each byte of a Unicode class such as `\w`.
 const REGEXP_PATTERN_BYTES_MAX: usize = 2048;
+
+/// An upper bound for the fixed-size parts of a pattern and its search cache, which the engine does not report.
+const REGEXP_OVERHEAD_BYTES: usize = 8192;
 
 /// The size of a state in the automaton builder of `regex-automata`, without its transitions.
 const STATE_BYTES: usize = 4 * size_of::<usize>();
@@ -40,12 +50,41 @@ pub(crate) fn install_regexp(connection: &Connection) -> Result<(), Error> {
         .map_err(Error::sqlite("register regexp()"))
 }
 
-fn regexp_matches(call: &Call<'_>, ignores_case: bool) -> Result<Value, String> {
+fn regexp_matches(call: &Call<'_>, ignores_case: bool) -> Result<Value, CallError> {
     if call.arguments.iter().any(|argument| matches!(argument, CellRef::Null)) {
         return Ok(Value::Null);
     }
-    let pattern = call.cached(|| compile_regexp(&value_to_text(call.arguments[0]), ignores_case))?;
-    Ok(pattern.is_match(&value_to_text(call.arguments[1])).into())
+    let slot = call.cached(|| Mutex::new(None));
+    let mut slot = slot.lock();
+    let mut matcher = match slot.take() {
+        Some(matcher) => matcher,
+        None => {
+            let regex = compile_regexp(&value_to_text(call.arguments[0]), ignores_case).map_err(CallError::Message)?;
+            Box::new(Matcher {
+                cache: regex.create_cache(),
+                regex,
+                memory: MemoryCharge::default(),
+            })
+        }
+    };
+    let text = value_to_text(call.arguments[1]);
+    let input = Input::new(&*text).earliest(true);
+    let is_match = matcher.regex.search_half_with(&mut matcher.cache, &input).is_some();
+    // The search fills the cache, so the size is known only now. The cache does not report its spare capacity.
+    let bytes = REGEXP_OVERHEAD_BYTES + matcher.regex.memory_usage() + 2 * matcher.cache.memory_usage();
+    match matcher.memory.grow_cache_to(bytes) {
+        CacheCharge::Granted => *slot = Some(matcher),
+        CacheCharge::NoRoom => {}
+        CacheCharge::Denied => return Err(CallError::OutOfMemory),
+    }
+    Ok(is_match.into())
+}
+
+/// A compiled pattern and its search cache.
+struct Matcher {
+    regex: Regex,
+    cache: Cache,
+    memory: MemoryCharge,
 }
 
 fn compile_regexp(pattern: &str, ignores_case: bool) -> Result<Regex, String> {
@@ -54,21 +93,47 @@ fn compile_regexp(pattern: &str, ignores_case: bool) -> Result<Regex, String> {
             "REGEXP pattern is longer than {REGEXP_PATTERN_BYTES_MAX} bytes; split it into several patterns"
         ));
     }
-    let mut builder = RegexBuilder::new(pattern);
-    builder.case_insensitive(ignores_case);
+    let build = |bytes_max, captures| build_regex(pattern, ignores_case, bytes_max, captures);
     // A pattern within this limit fits on 64 bits, even if it consists only of states.
     let safe_bytes = REGEXP_COMPILED_BYTES_MAX / STATE_BYTES_ON_64_BITS * STATE_BYTES;
-    let compiled = match builder.size_limit(safe_bytes).build() {
+    let compiled = match build(safe_bytes, WhichCaptures::All) {
         Err(regex::Error::CompiledTooBig(_)) if safe_bytes < REGEXP_COMPILED_BYTES_MAX => {
             if fits_on_64_bits(pattern, ignores_case, REGEXP_COMPILED_BYTES_MAX) {
-                builder.size_limit(REGEXP_COMPILED_BYTES_MAX).build()
+                build(REGEXP_COMPILED_BYTES_MAX, WhichCaptures::All)
             } else {
                 Err(regex::Error::CompiledTooBig(REGEXP_COMPILED_BYTES_MAX))
             }
         }
         compiled => compiled,
     };
+    // Capture groups count toward the size limit, but a search does not need them. Its cache would hold the position of
+    // every group in every state, which can take hundreds of megabytes.
+    let compiled = match compiled {
+        Ok(regex) if regex.memory_usage().saturating_mul(regex.captures_len() - 1) > REGEXP_COMPILED_BYTES_MAX => {
+            build(REGEXP_COMPILED_BYTES_MAX, WhichCaptures::Implicit)
+        }
+        compiled => compiled,
+    };
     compiled.map_err(|error| format!("invalid REGEXP pattern: {error}"))
+}
+
+/// Compiles `pattern` with the same settings and errors as `regex::RegexBuilder`.
+fn build_regex(
+    pattern: &str,
+    ignores_case: bool,
+    bytes_max: usize,
+    captures: WhichCaptures,
+) -> Result<Regex, regex::Error> {
+    let mut builder = Regex::builder();
+    builder.syntax(syntax::Config::new().case_insensitive(ignores_case));
+    builder.configure(Regex::config().nfa_size_limit(Some(bytes_max)).which_captures(captures));
+    builder
+        .build(pattern)
+        .map_err(|error| match (error.size_limit(), error.syntax_error()) {
+            (Some(bytes_max), _) => regex::Error::CompiledTooBig(bytes_max),
+            (None, Some(syntax_error)) => regex::Error::Syntax(syntax_error.to_string()),
+            (None, None) => regex::Error::Syntax(error.to_string()),
+        })
 }
 
 /// Returns whether each of the two automata that `regex` builds for `pattern` takes at most `bytes_max` on 64 bits.

@@ -15,8 +15,16 @@ use rusqlite::{Connection, ffi};
 
 use crate::ffi::statement;
 
-/// The implementation of a function. An error is the message with which the statement fails.
-pub(crate) type ScalarFunction = fn(&Call<'_>) -> Result<Value, String>;
+/// The implementation of a function.
+pub(crate) type ScalarFunction = fn(&Call<'_>) -> Result<Value, CallError>;
+
+/// Why a call fails.
+pub(crate) enum CallError {
+    /// The statement fails with this message on every node.
+    Message(String),
+    /// The statement has reached its memory limit, and fails as if SQLite had been denied an allocation (invariant D4).
+    OutOfMemory,
+}
 
 type CachedValue = Arc<dyn Any + Send + Sync>;
 
@@ -28,22 +36,19 @@ pub(crate) struct Call<'a> {
 }
 
 impl Call<'_> {
-    /// Returns the value that `compute` derives from the first argument. SQLite keeps the value for later calls as long
-    /// as that argument stays the same.
-    pub(crate) fn cached<T: Any + Send + Sync>(
-        &self,
-        compute: impl FnOnce() -> Result<T, String>,
-    ) -> Result<Arc<T>, String> {
+    /// Returns the state that belongs to the first argument, which `compute` creates. SQLite keeps it for later calls as
+    /// long as that argument stays the same.
+    pub(crate) fn cached<T: Any + Send + Sync>(&self, compute: impl FnOnce() -> T) -> Arc<T> {
         // SAFETY: the context is valid during the call, and only this method stores auxiliary data in it.
         let stored = unsafe { ffi::sqlite3_get_auxdata(self.context, 0).cast::<CachedValue>().as_ref() };
         if let Some(value) = stored.and_then(|stored| Arc::clone(stored).downcast().ok()) {
-            return Ok(value);
+            return value;
         }
-        let value = Arc::new(compute()?);
+        let value = Arc::new(compute());
         let stored = Box::into_raw(Box::new(Arc::clone(&value) as CachedValue));
         // SAFETY: SQLite passes `stored` to `drop_cached` exactly once, at once if it runs out of memory.
         unsafe { ffi::sqlite3_set_auxdata(self.context, 0, stored.cast(), Some(drop_cached)) };
-        Ok(value)
+        value
     }
 }
 
@@ -85,7 +90,7 @@ unsafe extern "C" fn call(context: *mut ffi::sqlite3_context, count: c_int, valu
         };
         let result = panic::catch_unwind(AssertUnwindSafe(|| function(&Call { context, arguments })));
         let copy = ffi::SQLITE_TRANSIENT();
-        match result.unwrap_or_else(|_| Err("the function panicked".to_owned())) {
+        match result.unwrap_or_else(|_| Err(CallError::Message("the function panicked".to_owned()))) {
             Ok(Value::Null) => {}
             Ok(Value::Integer(number)) => ffi::sqlite3_result_int64(context, number),
             Ok(Value::Real(number)) => ffi::sqlite3_result_double(context, number),
@@ -94,7 +99,8 @@ unsafe extern "C" fn call(context: *mut ffi::sqlite3_context, count: c_int, valu
                 ffi::sqlite3_result_text64(context, text.as_ptr().cast(), text.len() as u64, copy, encoding);
             }
             Ok(Value::Blob(blob)) => ffi::sqlite3_result_blob64(context, blob.as_ptr().cast(), blob.len() as u64, copy),
-            Err(message) => {
+            Err(CallError::OutOfMemory) => ffi::sqlite3_result_error_nomem(context),
+            Err(CallError::Message(message)) => {
                 let length = c_int::try_from(message.len()).unwrap_or(c_int::MAX);
                 ffi::sqlite3_result_error(context, message.as_ptr().cast(), length);
             }

@@ -250,7 +250,7 @@ fn scan_bytes_max() -> usize {
     memory::limit() / 2
 }
 
-/// Memory that a write allocates outside SQLite. It counts toward the limit of the write until the charge is dropped.
+/// Memory that a statement allocates outside SQLite. It counts toward the statement's limit until the charge is dropped.
 #[derive(Default)]
 pub(crate) struct MemoryCharge(usize);
 
@@ -268,6 +268,35 @@ impl MemoryCharge {
         self.0 += bytes;
         Ok(())
     }
+
+    /// Raises the charge to at least `bytes`, for a value that the caller could also compute again.
+    pub(crate) fn grow_cache_to(&mut self, bytes: usize) -> CacheCharge {
+        let Some(growth) = bytes.checked_sub(self.0).filter(|growth| *growth > 0) else {
+            return CacheCharge::Granted;
+        };
+        let has_room = ACCOUNT.with(|account| {
+            let scan_limit = (account.scan.get() != ScanState::Inactive).then(|| scan_bytes_max() as i64);
+            let limit = account.write_bytes_max.get().or(scan_limit);
+            limit.is_none_or(|limit| account.used.get() + growth as i64 <= limit / 2)
+        });
+        if !has_room {
+            return CacheCharge::NoRoom;
+        }
+        if !try_charge_memory(growth) {
+            return CacheCharge::Denied;
+        }
+        self.0 = bytes;
+        CacheCharge::Granted
+    }
+}
+
+/// The result of [`MemoryCharge::grow_cache_to`].
+pub(crate) enum CacheCharge {
+    Granted,
+    /// The write or the scan would use more than half of its limit. It must drop the value, and can continue.
+    NoRoom,
+    /// The statement must fail, as if SQLite had been denied an allocation.
+    Denied,
 }
 
 impl Drop for MemoryCharge {

@@ -1,6 +1,11 @@
-//! Tests that every platform and every release accepts the same patterns.
+//! Tests that every platform and every release accepts the same patterns, and that their memory is counted.
 
-use super::{RegexBuilder, compile_regexp, fits_on_64_bits};
+use regex::RegexBuilder;
+use regex_automata::Input;
+use rusqlite::{Connection, Row};
+
+use super::{WhichCaptures, build_regex, compile_regexp, fits_on_64_bits, install_regexp};
+use crate::limits::accounting::MemoryScope;
 
 #[test]
 fn frozen_format_of_compiled_pattern_sizes() {
@@ -24,6 +29,8 @@ fn frozen_format_of_compiled_pattern_sizes() {
                 let mut builder = RegexBuilder::new(pattern);
                 let compiled = builder.case_insensitive(ignores_case).size_limit(bytes_max).build();
                 assert_eq!(compiled.is_ok(), should_fit, "{pattern}");
+                let built = build_regex(pattern, ignores_case, bytes_max, WhichCaptures::All);
+                assert_eq!(built.err(), compiled.err(), "{pattern}");
             }
         }
     }
@@ -32,4 +39,45 @@ fn frozen_format_of_compiled_pattern_sizes() {
         compile_regexp(r"^\w{3,21}$", false).unwrap_err(),
         "invalid REGEXP pattern: Compiled regex exceeds size limit of 1048576 bytes."
     );
+}
+
+/// Matches `text` against `count` variants of `pattern` in one statement. Returns the memory in use after the last match.
+fn measure_statement(scope: &MemoryScope, text: &str, pattern: &str, count: usize) -> usize {
+    let connection = Connection::open_in_memory().unwrap();
+    install_regexp(&connection).unwrap();
+    let calls = Vec::from_iter((0..count).map(|number| format!("(?1 REGEXP '{pattern}|x{number}')")));
+    let mut statement = connection.prepare(&format!("SELECT {}", calls.join("+"))).unwrap();
+    let before = scope.used();
+    let measure = |row: &Row<'_>| Ok((row.get::<_, i64>(0)?, scope.used() - before));
+    let (matches, bytes) = statement.query_row([format!("{text}x0")], measure).unwrap();
+    assert_eq!(matches, 1);
+    assert!(scope.used() - before < 100_000, "the patterns are still charged");
+    bytes.try_into().unwrap()
+}
+
+#[test]
+fn patterns_and_search_caches_are_counted() {
+    let scope = MemoryScope::for_read();
+    assert!(measure_statement(&scope, "", "a{20000}", 2) > 1 << 20);
+
+    // This pattern is small, but each new sequence of 16 digits adds a state to its cache.
+    let digits = String::from_iter((0..1000).map(|number| format!("{number:b}")));
+    assert!(measure_statement(&scope, "", "1[01]{15}y", 2) < 100_000);
+    assert!(measure_statement(&scope, &digits, "1[01]{15}y", 2) > 1 << 20);
+}
+
+#[test]
+fn write_succeeds_without_room_for_its_patterns() {
+    let scope = MemoryScope::for_write(16 << 20, u64::MAX);
+    let bytes = measure_statement(&scope, "", "a{20000}", 10);
+    assert!((1 << 20..=8 << 20).contains(&bytes), "{bytes}");
+}
+
+#[test]
+fn capture_groups_do_not_enlarge_the_search_cache() {
+    // A word boundary in text that is not ASCII needs the engine that tracks groups.
+    let regex = compile_regexp(&format!(r"\bé{}|a{{5000}}", "(x?)".repeat(200)), false).unwrap();
+    let mut cache = regex.create_cache();
+    assert!(regex.search_half_with(&mut cache, &Input::new("ä é")).is_some());
+    assert!(cache.memory_usage() < 1 << 20, "{}", cache.memory_usage());
 }
