@@ -8,6 +8,7 @@ Requires PyPI, Debian's package repository and a C compiler.
 
 import hashlib
 import pathlib
+import re
 import struct
 import sys
 import sysconfig
@@ -16,7 +17,7 @@ import tempfile
 
 import pytest
 
-from harness.cluster import Node, free_ports, output, wait_for
+from harness.cluster import ROOT, Node, free_ports, output, wait_for
 from harness.operations import check_not_repaired, verify, wait_until_archived, write_backup_config
 from harness.tools import TOOLS, install_debian_packages
 
@@ -210,12 +211,36 @@ class SpatiaLite:
             check_refused(node, "/db/execute", f"SELECT {call}", "not authorized to use function")
         for call in ("eval('SELECT 1')", "SqlProc_Execute(x'00')", "StoredProc_ExecuteLoop('name')"):
             check_refused(node, "/db/query", f"SELECT {call}", "not authorized to use function")
+        nearest = "SELECT fid FROM KNN WHERE f_table_name = 'item' AND ref_geometry = MakePoint(9, 1, 4326)"
+        for path in ("/db/query", "/db/execute"):
+            check_refused(node, path, nearest, "KNN tables are not supported")
+            for call in ("CreateMbrCache('road', 'path')", "GetSpatialIndexExtent('main', 'item', 'place')"):
+                check_refused(node, path, f"SELECT {call}", "not authorized to use function")
         path = node.directory / "written"
         calls = ["BlobFromFile('/etc/passwd')", f"BlobToFile(x'00', '{path}')", "XB_LoadXML('/etc/passwd')"]
         calls += [f"ExportGeoJSON2('item', 'place', '{path}')", f"ImportDBF('{path}', 'leak', 'UTF-8')"]
         calls += ["XB_Create(CAST('<a/>' AS BLOB), 1, '/etc/passwd')", "XB_SchemaValidate(x'00', '/etc/passwd')"]
         check_no_file_access(node, calls, ["VirtualText", "VirtualShape", "VirtualDbf", "VirtualXL", "VirtualGeoJSON"])
         assert not path.exists()
+
+
+def test_imported_mbr_cache_is_replaced_as_documented(make_cluster, shell, tmp_path):
+    path = SpatiaLite().install()
+    install_debian_packages({"/usr/bin/sqlite3": "sqlite3"})
+    setup = """SELECT InitSpatialMetadata(1, 'WGS84'); CREATE TABLE place(id INTEGER PRIMARY KEY);
+        SELECT AddGeometryColumn('place', 'geom', 4326, 'POINT', 'XY'); SELECT CreateMbrCache('place', 'geom');
+        INSERT INTO place VALUES(1, MakePoint(1, 1, 4326)), (2, MakePoint(2, 2, 4326));"""
+    output("sqlite3", "-bail", tmp_path / "old.sqlite", f".load {path}", "PRAGMA trusted_schema=ON", setup)
+    node = make_cluster(1, flags=["-extensions-path", path]).start(TIMEOUT_S).leader()
+    output(shell, "restore", "file", tmp_path / "old.sqlite", "--port", node.http_port)
+    node.execute("INSERT INTO place VALUES(3, MakePoint(3, 3, 4326))")
+
+    guide = (ROOT / "docs/guides/extensions.md").read_text()
+    (script,) = re.findall(r"```sql\n(BEGIN;\nSELECT DisableSpatialIndex.*?)```", guide, re.DOTALL)
+    output(shell, "--port", node.http_port, "-e", script)
+    node.execute("DELETE FROM place WHERE id = 1")
+    assert read(node, "SELECT name FROM sqlite_schema WHERE sql LIKE '%cache_place_geom%'") == []
+    assert read(node, "SELECT pkid FROM idx_place_geom ORDER BY 1") == [[2], [3]]
 
 
 def add_library(cluster, path):

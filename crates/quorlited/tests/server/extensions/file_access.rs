@@ -1,4 +1,4 @@
-//! Tests that SQL cannot reach the functions and virtual tables with which known libraries access files.
+//! Tests that SQL cannot reach the functions and virtual tables with which known libraries access files or crash.
 
 use launcher::TestServer;
 use serde_json::json;
@@ -6,13 +6,15 @@ use serde_json::json;
 use crate::support::extension::compile_extension;
 use crate::support::server::temp_data_dir;
 
-const FUNCTIONS: [&str; 6] = [
+const FUNCTIONS: [&str; 8] = [
     "readfile",
     "writefile",
     "fileio_write",
     "symlink",
     "BlobFromFile",
     "ExportSHP",
+    "CreateMbrCache",
+    "GetSpatialIndexExtent",
 ];
 const MODULES: [&str; 6] = ["fsdir", "lsdir", "scanfile", "fileio_scan", "vsv", "VirtualText"];
 
@@ -22,7 +24,7 @@ fn make_source() -> String {
     let flags = "SQLITE_UTF8 | SQLITE_DETERMINISTIC";
     let functions = FUNCTIONS.map(|name| format!("sqlite3_create_function(db, {name:?}, -1, {flags}, 0, call, 0, 0);"));
     let modules = MODULES.map(|name| format!("sqlite3_create_module(db, {name:?}, &module, 0);"));
-    let registrations = [functions, modules].concat().concat();
+    let registrations = functions.concat() + &modules.concat();
     format!(
         "#include <stdlib.h>
         #include <sqlite3ext.h>
@@ -35,6 +37,7 @@ fn make_source() -> String {
         int sqlite3_extension_init(sqlite3 *db, char **error, const sqlite3_api_routines *api) {{
           SQLITE_EXTENSION_INIT2(api);
           {registrations}
+          sqlite3_create_module(db, \"VirtualKNN\", &module, 0);
           return SQLITE_OK;
         }}"
     )
@@ -76,5 +79,25 @@ async fn file_functions_and_modules_are_unavailable() {
         let found = node.post_text("/db/query", &statements.to_string()).await;
         assert!(found.contains("[[7]]"), "an ordinary table can have the name: {found}");
     }
+    node.stop().await;
+}
+
+#[tokio::test]
+async fn knn_tables_can_be_created_and_dropped_but_not_scanned() {
+    let (temp_dir, dir) = temp_data_dir();
+    let library = compile_extension(temp_dir.path(), "files", &make_source());
+    let node = TestServer::start(&dir, &["-extensions-path", library.to_str().unwrap()]).await;
+    let execute = async |sql: &str| {
+        let response = node.post_text("/db/execute", &json!([sql]).to_string()).await;
+        assert!(!response.contains("error"), "{sql}: {response}");
+    };
+    execute("CREATE VIRTUAL TABLE nearest USING virtualknn(); CREATE VIEW v AS SELECT fid FROM nearest").await;
+    let unsupported = "KNN tables are not supported";
+    for sql in ["SELECT fid FROM nearest WHERE max_items=1", "SELECT count(*) FROM v"] {
+        assert_error(&node, "/db/query", sql, unsupported).await;
+        assert_error(&node, "/db/execute", &format!("CREATE TABLE t AS {sql}"), unsupported).await;
+    }
+    assert_error(&node, "/db/execute", "DELETE FROM nearest", "may not be modified").await;
+    execute("ALTER TABLE nearest RENAME TO closest; DROP TABLE closest").await;
     node.stop().await;
 }

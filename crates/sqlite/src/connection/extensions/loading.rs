@@ -16,7 +16,7 @@ use crate::connection::allowlist;
 use crate::error::Error;
 use crate::ffi::connection::Hideable;
 use crate::ffi::library_functions::{DisableReason, LibraryFunction};
-use crate::ffi::{connection, library_functions};
+use crate::ffi::{connection, knn_module, library_functions};
 
 /// With this function of sqlean, a query could register a function on a pooled connection, and so change the results of
 /// other clients. It does so even if it then fails to store the definition.
@@ -31,8 +31,14 @@ const SETTING_FUNCTIONS: &[&str] = &[
     "PostgreSQL_SetLastError", "SetDecimalPrecision",
 ];
 
+/// SpatiaLite's `CreateMbrCache` creates an index in the connection's memory, so later writes would depend on the
+/// connection's age (invariant D3). Its module remains, because an imported table with such an index needs it.
+/// `GetSpatialIndexExtent` crashes in the same way as the [KNN module](knn_module).
+const UNSUPPORTED_FUNCTIONS: &[&str] = &["CreateMbrCache", "GetSpatialIndexExtent"];
+
 /// These functions of SQLite's `eval` extension, sqlean and SpatiaLite run their argument as SQL, which would bypass
-/// the checks of a statement's text and bytecode.
+/// the checks of a statement's text and bytecode. SpatiaLite's functions also call `sqlite3_enable_load_extension` in the
+/// system's SQLite library.
 const EVAL_FUNCTION: &str = "eval";
 const EVAL_PREFIXES: &[&str] = &["sqlproc_execute", "storedproc_execute"];
 
@@ -50,7 +56,7 @@ pub(super) fn load_libraries(connection: &mut Connection, paths: &[PathBuf]) -> 
     library_functions::disable(connection, |function| {
         is_unsafe(function).then_some(DisableReason::Unsafe)
     });
-    remove_file_modules(connection)
+    disable_unsafe_modules(connection)
 }
 
 fn isolate_database(connection: &mut Connection) -> rusqlite::Result<()> {
@@ -77,17 +83,19 @@ fn authorize_loading(request: AuthContext<'_>) -> Authorization {
     }
 }
 
-/// Returns whether `function` is known to change the connection, to run arbitrary SQL or to access files. The
-/// authorizers reject file functions too, but they do not see the calls in a DEFAULT or CHECK clause, and a connection
-/// that checks a loaded file has no authorizer.
+/// Returns whether `function` is known to crash, to change the connection, to run arbitrary SQL or to access files.
+/// The authorizers reject file functions too, but they do not see the calls in a DEFAULT or CHECK clause, and a
+/// connection that checks a loaded file has no authorizer.
 fn is_unsafe(function: &LibraryFunction<'_>) -> bool {
     let name = function.name;
     let is_define = name == DEFINE_FUNCTION && !function.is_deterministic;
     let runs_sql = name == EVAL_FUNCTION || EVAL_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
-    is_define || runs_sql || sql_syntax::is_one_of(name, SETTING_FUNCTIONS) || allowlist::is_file_function(name)
+    let is_listed =
+        sql_syntax::is_one_of(name, SETTING_FUNCTIONS) || sql_syntax::is_one_of(name, UNSUPPORTED_FUNCTIONS);
+    is_define || runs_sql || is_listed || allowlist::is_file_function(name)
 }
 
-fn remove_file_modules(connection: &Connection) -> Result<(), Error> {
+fn disable_unsafe_modules(connection: &Connection) -> Result<(), Error> {
     let mut modules = Vec::new();
     let listed = connection.pragma_query(None, "module_list", |row| {
         modules.push(row.get::<_, String>("name")?);
@@ -97,6 +105,8 @@ fn remove_file_modules(connection: &Connection) -> Result<(), Error> {
     for module in modules {
         if allowlist::is_file_module(&module) {
             connection::remove_module(connection, &module);
+        } else if module.as_bytes().eq_ignore_ascii_case(knn_module::NAME.to_bytes()) {
+            knn_module::replace(connection).map_err(Error::sqlite("replace the KNN module"))?;
         }
     }
     Ok(())
