@@ -103,6 +103,19 @@ fn every_template_is_valid() {
 }
 
 #[test]
+fn no_context_makes_a_column_ambiguous() {
+    let connection = open_database();
+    for context in list_lines("select in query") {
+        for template in list_lines("select") {
+            let sql = context.replace('$', &expand(template, 2));
+            if let Err(error) = connection.prepare(&sql) {
+                assert!(!error.to_string().contains("ambiguous"), "{sql}: {error}");
+            }
+        }
+    }
+}
+
+#[test]
 fn compound_that_ends_in_values_is_limited() {
     let connection = open_database();
     for operator in ["UNION", "UNION ALL", "INTERSECT", "EXCEPT"] {
