@@ -34,13 +34,14 @@ use crate::executor::Executor;
 use crate::health::blocked::BlockedEntry;
 use crate::health::rules;
 use crate::member::{AddMemberOutcome, ClusterMember, Leadership, MemberKind, NodeId, Peer, RemovalPolicy};
+use crate::raft::cluster_membership::ClusterMembership;
+use crate::raft::control;
 use crate::raft::election::transfer::LeadershipTransfers;
 use crate::raft::errors::{convert_initialize_error, convert_write_error};
 use crate::raft::membership::{cluster_id, is_openraft_leader, match_index, peer};
 use crate::raft::node::{Raft, RaftNode};
 use crate::raft::proposal::{MemberRecord, Membership, RaftMetrics, TypeConfig};
 use crate::raft::read::index::ReadIndexes;
-use crate::raft::{ClusterMembership, control};
 
 #[cfg(test)]
 mod tests;
