@@ -11,10 +11,10 @@ use std::alloc::{GlobalAlloc, Layout, System};
 
 use mimalloc::MiMalloc;
 
-/// Blocks of at least this size come from the system allocator. For such blocks, mimalloc would keep one 4 MiB page per
-/// size class and thread, which no other thread can release. On an idle node with 128 MB of memory, those pages
-/// occupied 75 MB.
-const LARGE_BLOCK_BYTES_MIN: usize = 80 << 10;
+/// Blocks of at least this size come from the system allocator. For such blocks, mimalloc would keep one page of
+/// 512 KiB or 4 MiB per size class and thread, which no other thread can release. On an idle node with 128 MB of memory,
+/// the larger pages occupied 75 MB.
+const LARGE_BLOCK_BYTES_MIN: usize = 10 << 10;
 
 /// Allocates small blocks with mimalloc and large blocks with the system allocator.
 pub struct ServerAllocator;

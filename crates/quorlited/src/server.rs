@@ -114,6 +114,10 @@ struct RunningServer {
 
 /// Runs the server until it receives a shutdown signal or fails. An error's message already includes its causes.
 pub fn run(mut config: Config) -> Result<()> {
+    if let Some(bytes) = config.memory_limit.into_iter().chain(memory::detect_limit()).min() {
+        memory::set_limit(bytes);
+    }
+    store::limit_allocator_arenas();
     logging::start(&config.log_level)?;
     if !config.is_ephemeral {
         return process::block_on(run_quorlited(config))?;
@@ -231,13 +235,10 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     running.shutdown(reason, &config).await
 }
 
-/// Applies the resource limits: the file descriptor and memory limits, which are derived from the machine, and the disk
+/// Applies the resource limits: those that are derived from the file descriptor limit and the memory limit, and the disk
 /// space reserve, which is derived from `-disk-watermark`.
 fn apply_resource_limits(config: &mut Config) -> Result<FileDescriptorBudget> {
     let mut fd_budget = raise_open_file_limit();
-    if let Some(bytes) = config.memory_limit.into_iter().chain(memory::detect_limit()).min() {
-        memory::set_limit(bytes);
-    }
     memory::start_backstop(allocator::release_free_memory).map_err(could_not("start the memory monitor"))?;
     // A committed entry cannot be rejected, so applying it may use up to half of the memory limit, even if that exceeds
     // the memory budgeted for writes. If memory then runs low, the memory monitor that was started above cancels the

@@ -61,7 +61,7 @@ pub use crate::error::{CorruptionEvidence, Error};
 pub use crate::ffi::connection::{CheckpointProgress, describe_estimates};
 pub use crate::ffi::head::{WalGauge, WalPosition};
 pub use crate::ffi::mark_file_on_fatal_signal;
-pub use crate::ffi::platform::release_free_memory;
+pub use crate::ffi::platform::{limit_allocator_arenas, release_free_memory};
 pub use crate::ffi::statement::{CachedConnection, CachedStatement, Execution, SqlError, StepStatus};
 pub use crate::ffi::vfs::seed_randomness;
 pub use crate::fork::{Fork, ForkError, ForkHandle, ForkOptions, ForkPool};

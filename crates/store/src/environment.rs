@@ -138,6 +138,12 @@ pub enum Runner {
     Inline,
 }
 
+/// How long a query thread waits for more work before it exits.
+///
+/// Each thread keeps free memory that no other thread can release. The pool uses its idle threads in turn, so with Tokio's
+/// default of 10 seconds, a few jobs per second keep all threads of the largest burst alive.
+const QUERY_THREAD_IDLE_TIMEOUT: Duration = Duration::from_millis(50);
+
 /// The low-priority threads for long queries and interactive transactions. Only the blocking pool of this runtime is
 /// used.
 ///
@@ -148,6 +154,7 @@ static QUERY_THREADS: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
     Builder::new_current_thread()
         .thread_name("query")
         .max_blocking_threads(THREADS_MAX.queries)
+        .thread_keep_alive(QUERY_THREAD_IDLE_TIMEOUT)
         .thread_stack_size(STACK_BYTES)
         .on_thread_start(|| lower_thread_priority(BackgroundWork::Query))
         .build()

@@ -50,4 +50,4 @@ pub use sqlite::LocalExtension;
 pub use sqlite::connection::extensions::{BuiltIn, Library};
 pub use sqlite::limits::sizes::STACK_BYTES;
 pub use sqlite::storage::disk::{reserve_free_space, try_claim_space};
-pub use sqlite::{PageCacheBudget, release_free_memory};
+pub use sqlite::{PageCacheBudget, limit_allocator_arenas, release_free_memory};

@@ -86,6 +86,31 @@ async fn point_reads_are_not_blocked_when_a_previously_fast_query_becomes_slow()
     }
 }
 
+/// Each thread keeps free memory, which adds up to the limit of a small node.
+#[cfg(target_os = "linux")]
+#[tokio::test(flavor = "multi_thread")]
+async fn occasional_queries_do_not_keep_the_threads_of_a_burst() {
+    let (_temp_dir, server) = start_with_counter_table().await;
+    let count_query_threads = || {
+        let threads = std::fs::read_dir(format!("/proc/{}/task", server.process_id())).unwrap();
+        let names = threads.filter_map(|thread| std::fs::read_to_string(thread.ok()?.path().join("comm")).ok());
+        names.filter(|name| name == "query\n").count()
+    };
+    let mut burst = tokio::task::JoinSet::new();
+    for _ in 0..LONG_QUERY_COUNT {
+        let server = Arc::clone(&server);
+        burst.spawn(async move { server.post_text("/db/query", &counting_query(u64::MAX >> 1)).await });
+    }
+    test_wait::wait_until("the burst", || count_query_threads() >= LONG_QUERY_COUNT).await;
+    burst.shutdown().await;
+
+    let wait = test_wait::Wait::start();
+    while count_query_threads() > 1 {
+        server.post_text("/db/query", &counting_query(100_000)).await;
+        wait.pause("the idle threads to exit").await;
+    }
+}
+
 /// Number of concurrent long queries in the write latency test. If the server did not share the CPU among queries in
 /// time slices, this many queries would delay writes for seconds.
 #[cfg(target_os = "linux")]

@@ -45,6 +45,18 @@ pub fn release_free_memory() {
     }
 }
 
+/// Limits the allocator to one arena per 64 MiB if the process may use at most 512 MiB. Must be called before the process
+/// starts its threads, because glibc determines the limit only once.
+///
+/// A thread cannot reuse the free blocks of another arena. With more memory, less lock contention matters more.
+pub fn limit_allocator_arenas() {
+    #[cfg(target_env = "gnu")]
+    if let Ok(count @ ..=8) = libc::c_int::try_from(memory::limit() / (64 << 20)) {
+        // SAFETY: the call takes no pointers.
+        unsafe { libc::mallopt(libc::M_ARENA_MAX, count.max(2)) };
+    }
+}
+
 /// Limits the free memory at the top of each arena, which [`release_free_memory`] cannot release.
 pub(crate) fn limit_free_memory() {
     // SAFETY: the calls take no pointers.

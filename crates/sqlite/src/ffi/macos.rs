@@ -11,5 +11,8 @@ pub(crate) fn start_writeback(_: &File, _: u64, _: u64) -> io::Result<()> {
 /// Does nothing. The system allocator decides when to return its free pages to the kernel.
 pub fn release_free_memory() {}
 
+/// Does nothing, because only glibc has a limit for its arenas.
+pub fn limit_allocator_arenas() {}
+
 /// Does nothing, because the system allocator has no such setting.
 pub(crate) fn limit_free_memory() {}
