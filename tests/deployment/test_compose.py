@@ -15,6 +15,7 @@ import time
 
 import pytest
 
+from harness import single_node_recovery as recovery
 from harness import tools
 from harness.cluster import ROOT, output, wait_for
 from harness.pages import find_section_blocks
@@ -157,6 +158,28 @@ def check_import(directory):
     print("imported a database from a mounted directory")
 
 
+def check_restore(directory):
+    """Follows the runbook for a corrupt node in a container."""
+    (directory / "config").mkdir(parents=True)
+    (directory / "config/backup.json").write_text(recovery.make_backup_config("/rqlite/file/backups"))
+
+    def run(script):
+        return output("sh", "-ec", 'quorlite() { docker exec quorlite quorlite "$@"; }\n' + script, cwd=directory)
+
+    def corrupt_page(page):
+        command = recovery.make_corruption_command("/rqlite/file/data", page)
+        run(f"docker stop quorlite; docker run --rm --volumes-from quorlite quorlite:latest {command}")
+        run("docker start quorlite")
+        fetch("localhost:4001/readyz")
+
+    options = "--name quorlite --hostname quorlite -p 127.0.0.1:4001:4001 -v quorlite-data:/rqlite/file"
+    run(f'docker run -d {options} -v "$PWD/config:/config:ro" quorlite:latest -auto-backup=/config/backup.json')
+    fetch("localhost:4001/readyz")
+    recovery.check_recovery(run, corrupt_page, recovery.RESTORE_CONTAINER)
+    run("docker rm --force quorlite; docker volume rm quorlite-data")
+    print("restored a corrupt node from its log archive")
+
+
 def check_volume_names():
     """Users would lose sight of their data if these names changed."""
     for name, volume in (("compose.yaml", "quorlite_data"), ("compose-cluster.yaml", "quorlite-cluster_n1")):
@@ -183,6 +206,7 @@ def check_deployments(sandbox):
     check_volume_names()
     check_test_node(sandbox.scratch / "application")
     check_import(sandbox.scratch / "export")
+    check_restore(sandbox.scratch / "device")
     minimal = sandbox.scratch / "minimal.yaml"
     minimal.write_text(MINIMAL_COMPOSE)
     check_single_node(ROOT / "deploy/compose.yaml")

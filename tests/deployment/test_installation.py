@@ -13,6 +13,7 @@ import time
 
 import pytest
 
+from harness import single_node_recovery as recovery
 from harness.cluster import ROOT, die_with_parent, output, wait_for
 from harness.packages import check_packages
 from harness.tools import install_debian_packages
@@ -21,7 +22,8 @@ pytestmark = pytest.mark.deployment
 
 
 TOOLS = {"mmdebstrap": "mmdebstrap", "systemd-nspawn": "systemd-container"}
-SYSTEM = ROOT / "target" / "debian.tar"
+SYSTEM = ROOT / "target" / "debian-with-tools.tar"
+SYSTEM_PACKAGES = "systemd-sysv,dbus,adduser,curl,sudo"
 DATA = "/var/lib/quorlite"
 FIRST_ROW = """quorlite -e "CREATE TABLE pet(nick TEXT)" -e "INSERT INTO pet VALUES('Momo')" """
 COUNT = "quorlite --csv -e 'SELECT count(*) FROM pet'"
@@ -36,7 +38,7 @@ class Machine:
     def __init__(self, directory):
         if not SYSTEM.exists():
             SYSTEM.parent.mkdir(exist_ok=True)
-            output("mmdebstrap", "--variant=minbase", "--include=systemd-sysv,dbus,adduser", "bookworm", SYSTEM)
+            output("mmdebstrap", "--variant=minbase", f"--include={SYSTEM_PACKAGES}", "bookworm", SYSTEM)
         self.root = directory / "debian"
         self.root.mkdir()
         output("tar", "--extract", "--file", SYSTEM, "--directory", self.root)
@@ -183,6 +185,23 @@ def test_service(packages, tmp_path):
         machine.run(f"systemctl stop quorlited; rm -r {DATA}/data; apt-get purge --yes quorlite; rm /opt/*.deb")
         left = machine.run("find / -xdev -name '*quorlite*' -not -path '/var/log/*'; getent passwd quorlite || true")
         assert not left, f"left behind: {left}"
+
+
+@pytest.mark.usefixtures("namespaces")
+def test_corrupt_service_is_restored(packages, tmp_path):
+    install_debian_packages(TOOLS)
+    (package,) = packages.glob("*.deb")
+    with Machine(tmp_path) as machine:
+        machine.install(package)
+        (machine.root / "etc/quorlite/backup.json").write_text(recovery.make_backup_config(f"{DATA}/backups"))
+        machine.run("""sed -i 's/^QUORLITED_FLAGS="/&-auto-backup=backup.json/' /etc/quorlite/quorlited.conf""")
+        machine.run("systemctl start quorlited")
+
+        def corrupt_page(page):
+            command = recovery.make_corruption_command(f"{DATA}/data", page)
+            machine.run(f"systemctl stop quorlited; {command}; systemctl start quorlited")
+
+        recovery.check_recovery(machine.run, corrupt_page, recovery.RESTORE_SERVICE)
 
 
 def test_tarball(packages, tmp_path):
