@@ -1,4 +1,4 @@
-//! Tests forwarded reads whose leader fails, in virtual time.
+//! Tests forwarded operations whose leader fails or hands over, in virtual time.
 
 use std::time::Duration;
 
@@ -6,6 +6,7 @@ use protocol::request::{ReadLevel, Statement};
 use protocol::rows::RowEncoder;
 use tokio::time::{Instant, sleep};
 
+use crate::message::RemoveNodeRequest;
 use crate::testing::cluster::InlineCluster;
 use crate::testing::{TEST_TIMEOUT, test_options};
 use crate::{Caller, FailureKind, ReadConsistency, SqlRequest};
@@ -48,4 +49,29 @@ async fn forwarded_read_moves_to_the_next_leader() {
 #[tokio::test(start_paused = true)]
 async fn forwarded_read_ends_if_no_quorum_remains() {
     assert_eq!(read_while_stopping(&["a", "b"]).await, Err(FailureKind::NoLeader));
+}
+
+#[tokio::test(start_paused = true)]
+async fn forwarded_removal_survives_a_handover_after_its_timeout() {
+    let cluster = InlineCluster::form(test_options()).await;
+    let timeout = Duration::from_secs(3);
+    let caller = Caller::internal(timeout);
+    sleep(Duration::from_secs(1)).await;
+    let slow_appliers = ["b", "c"].map(|name| (name.to_owned(), Instant::now() + 2 * timeout));
+    cluster.faults.lock().slow_appliers = slow_appliers.into();
+    let sql = SqlRequest {
+        statements: vec![Statement::new("CREATE TABLE t(id)")],
+        ..SqlRequest::default()
+    };
+    cluster.service("a").execute(&caller, sql).await.unwrap();
+    // The election takes long enough for the forwarding node to notice it before the former leader responds.
+    cluster.faults.lock().fsync_time = Duration::from_millis(200);
+    let request = RemoveNodeRequest {
+        name: "a".to_owned(),
+        force: false,
+    };
+    let follower = cluster.service("c");
+    follower.remove_node(&caller, request).await.unwrap();
+    let leader = follower.node().leader().unwrap();
+    assert_eq!(cluster.service(&leader.name).node().membership().members().len(), 2);
 }
