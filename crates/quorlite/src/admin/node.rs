@@ -39,7 +39,8 @@ enum NodeCommand {
     #[command(
         after_help = "A voter is removed only while another node is the leader and has applied all writes, even with --force. To remove
 the leader, the command first waits until another voter is up to date, and transfers leadership. It fails if the voter
-may have the only copy of a write; `quorlite doctor` then names the next step."
+may have the only copy of a write; `quorlite doctor` then names the next step. Removing the leader also fails if the
+other voters cannot keep up with the writes."
     )]
     Remove {
         /// The node's ID.
@@ -62,7 +63,8 @@ may have the only copy of a write; `quorlite doctor` then names the next step."
     #[command(
         after_help = "Use this command to choose between voters with different data (the problem replica_diverged).
 A node resyncs only while another node is the leader and has applied all writes, so a leader first transfers
-leadership. The command fails if the node may have the only copy of a write."
+leadership. The command fails if the node may have the only copy of a write, or if it is the leader and the other
+voters cannot keep up with the writes."
     )]
     Resync {
         /// The node's ID.
