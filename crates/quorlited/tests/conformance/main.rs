@@ -8,6 +8,8 @@
 //!
 //! `cargo test` omits these tests. `.ci/run` runs them with `--test conformance`.
 
+#![allow(clippy::unwrap_used, reason = "a test's failure is a panic")]
+
 mod pattern;
 mod script;
 #[cfg(test)]
