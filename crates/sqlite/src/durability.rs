@@ -56,8 +56,8 @@ impl Wal {
         self.head.position()
     }
 
-    /// Returns the index of the last log entry before the WAL last restarted, or 0 if none is known since the database
-    /// was opened. The database file durably contains that entry, and no frame of the current WAL precedes it.
+    /// Returns the index of the last log entry before the WAL last restarted, or a lower index if that is unknown. The
+    /// database file durably contains that entry, and a startup reads no frame of it.
     pub fn index_before_restart(&self) -> u64 {
         self.head.index_before_restart()
     }

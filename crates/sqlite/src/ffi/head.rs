@@ -58,7 +58,7 @@ use crate::storage::disk;
 use crate::storage::disk::{FailureCause, FileFaults, LocalFailure};
 use crate::storage::wal::index::{IndexHeader, IndexRegion, region_number};
 use crate::storage::wal::write::{CHECKSUM_OFFSET, FrameHeader, WalWrite};
-use crate::storage::wal::{FRAME_HEADER_BYTES, WAL_HEADER_BYTES};
+use crate::storage::wal::{FRAME_HEADER_BYTES, WAL_HEADER_BYTES, floor_path, read_floor};
 
 /// Number of private index regions that keep their memory when the WAL restarts. They cover 64 MiB of 4 KiB pages.
 const RETAINED_REGIONS: usize = 4;
@@ -85,7 +85,7 @@ struct State {
     /// The private index. SQLite keeps pointers to the regions, so they are never removed.
     private: Vec<PrivateRegion>,
     published: IndexHeader,
-    /// The index of the last log entry in `published`, or 0 until this head has published a commit.
+    /// The index of the last log entry in `published`.
     published_index: u64,
     /// See [`crate::Wal::index_before_restart`].
     index_before_restart: u64,
@@ -225,11 +225,12 @@ impl PendingPages {
 impl Head {
     /// Creates the head of the database at `path`. `anchor` is an ordinary read-write connection that has already read
     /// the database, and has therefore run WAL recovery. The head accesses the shared index through that connection.
+    /// `applied_index` is the last log entry in the database.
     ///
     /// # Errors
     ///
     /// Fails if another connection is writing to the database, or if the WAL or its index cannot be opened.
-    pub(crate) fn open(path: &Path, anchor: Connection, page_bytes: u64) -> Result<Self, Error> {
+    pub(crate) fn open(path: &Path, anchor: Connection, page_bytes: u64, applied_index: u64) -> Result<Self, Error> {
         let wal_path = disk::sidecar_path(path, "-wal");
         let wal = OpenOptions::new().read(true).write(true).open(&wal_path);
         let wal = wal.map_err(Error::io(format!("open {}", wal_path.display())))?;
@@ -243,6 +244,11 @@ impl Head {
             region.get().copy_from(shared.map(number).map_err(map_error)?);
             private.push(region);
         }
+        // The floor's index precedes a restart only if the floor belongs to an earlier WAL.
+        let index_before_restart = match read_floor(&floor_path(path))? {
+            Some(floor) if published.frames() > 0 && floor.salts != published.salts() => floor.applied_index,
+            Some(_) | None => 0,
+        };
         Ok(Self {
             injector: disk::injector_for(&wal_path),
             checksums: PageChecksums::find(path),
@@ -254,8 +260,8 @@ impl Head {
                 shared: Some(shared),
                 private,
                 published,
-                published_index: 0,
-                index_before_restart: 0,
+                published_index: applied_index,
+                index_before_restart,
                 restarts: 0,
                 frames_before_restart: 0,
                 pending: VecDeque::new(),

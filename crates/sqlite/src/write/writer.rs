@@ -163,7 +163,8 @@ impl DatabaseWriter {
         // The anchor runs no more statements, so free its parsed schema and its page cache.
         open::set_pragma(&anchor, "writable_schema", "RESET")?;
         anchor.release_memory().map_err(Error::sqlite("free the page cache"))?;
-        let head = Arc::new(Head::open(path, anchor, page_bytes as u64)?);
+        let applied_index = state.applied.map_or(0, |at| at.index);
+        let head = Arc::new(Head::open(path, anchor, page_bytes as u64, applied_index)?);
         let context = Arc::new(WriterContext::new(options, WriterMode::Request(Finality::Committed)));
         let cached_connection = open_write_connection(path, options, &head, &context, None)?;
         options.extensions.log_loaded();

@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::crashes::copy_dir;
 use crate::page_checksums::{database_path, flip_text, restart};
-use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, wait_for};
+use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, reopen_with_runner, wait_for};
 use crate::write_pause::set_writes;
 
 const KIB: u64 = 1024;
@@ -214,6 +214,26 @@ async fn routine_purge_waits_for_the_restart_that_follows_a_checkpoint() {
 
     insert_reading(&node).await.unwrap();
     wait_for("the purge", || (node.status().purged > 0).then_some(())).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn startup_remembers_a_restart_of_the_wal_but_not_a_checkpoint() {
+    for has_reader in [false, true] {
+        let (mut cluster, node) = start_node().await;
+        // A stop runs a checkpoint, after which only a reader keeps the WAL from restarting.
+        let reader = has_reader.then(|| open_reader(&cluster));
+        let expected = if has_reader { 0 } else { node.status().applied.index };
+        let mut config = cluster.stop(&node).await;
+        drop(node);
+        config.snapshot_entries = 16;
+        let node = reopen_with_runner(Runner::Inline, config, &cluster.network).await;
+        node.wait_ready(TIMEOUT).await.unwrap();
+        insert_small_readings(&node).await;
+        node.snapshots().take(None).await.unwrap();
+        sleep(5 * SECOND).await;
+        assert_eq!(node.status().purged, expected, "{has_reader}");
+        drop(reader);
+    }
 }
 
 #[tokio::test(start_paused = true)]
