@@ -289,6 +289,25 @@ async fn join_with_limit(leader: &TestServer, megabytes: usize) -> (TestServer, 
 }
 
 #[tokio::test]
+async fn regexp_patterns_leave_a_small_replica_the_memory_for_a_logged_write() {
+    let (leader, _leader_dir) = start_with_limit(1024, &["-node-id", "large"]).await;
+    let (replica, _replica_dir) = join_with_limit(&leader, 64).await;
+    // The patterns alone would exceed the replica's limit for a write, and the BLOB needs most of that limit.
+    let matches = Vec::from_iter((0..50).map(|number| format!("('a' REGEXP 'a{{20000}}{number}')")));
+    let sum = matches.join(" + ");
+    execute_ok(
+        &leader,
+        &format!("INSERT INTO t VALUES({sum} + length(randomblob(24000000)))"),
+    )
+    .await;
+    let count = "/db/query?level=none&q=SELECT+count(*)+FROM+t";
+    replica
+        .wait_for(count, |response| response.body.contains("[[1]]"))
+        .await;
+    assert!(!replica.log().contains("blocked"), "{}", replica.log());
+}
+
+#[tokio::test]
 async fn small_replica_catches_up_by_snapshot_and_reports_what_it_cannot_read() {
     let (leader, _leader_dir) = start_with_limit(1024, &["-node-id", "large"]).await;
     let (replica, _replica_dir) = join_with_limit(&leader, 64).await;

@@ -5,7 +5,7 @@
 //! `\w{30}` fits only on 32 bits. A 32-bit node therefore computes whether a pattern would fit on 64 bits.
 //!
 //! SQLite keeps every pattern of a statement until the statement ends, so the patterns and their search caches count
-//! toward the statement's memory limit (invariant D12). Only the engine of `regex` reports their size. A write compiles
+//! toward the node's memory budget (invariant D12). Only the engine of `regex` reports their size. A write compiles
 //! a pattern again for each row if there is no room to keep it, so that it also succeeds on a replica with less memory.
 
 use std::borrow::Cow;
@@ -21,7 +21,7 @@ use rusqlite::types::Value;
 
 use crate::error::Error;
 use crate::ffi::scalar::{self, Call, CallError, ScalarFunction};
-use crate::limits::accounting::{CacheCharge, MemoryCharge};
+use crate::limits::accounting::{CacheCharge, CacheOutcome};
 
 #[cfg(test)]
 mod tests;
@@ -63,7 +63,7 @@ fn regexp_matches(call: &Call<'_>, ignores_case: bool) -> Result<Value, CallErro
             Box::new(Matcher {
                 cache: regex.create_cache(),
                 regex,
-                memory: MemoryCharge::default(),
+                memory: CacheCharge::new(),
             })
         }
     };
@@ -72,10 +72,10 @@ fn regexp_matches(call: &Call<'_>, ignores_case: bool) -> Result<Value, CallErro
     let is_match = matcher.regex.search_half_with(&mut matcher.cache, &input).is_some();
     // The search fills the cache, so the size is known only now. The cache does not report its spare capacity.
     let bytes = REGEXP_OVERHEAD_BYTES + matcher.regex.memory_usage() + 2 * matcher.cache.memory_usage();
-    match matcher.memory.grow_cache_to(bytes) {
-        CacheCharge::Granted => *slot = Some(matcher),
-        CacheCharge::NoRoom => {}
-        CacheCharge::Denied => return Err(CallError::OutOfMemory),
+    match matcher.memory.grow_to(bytes) {
+        CacheOutcome::Granted => *slot = Some(matcher),
+        CacheOutcome::NoRoom => {}
+        CacheOutcome::Denied => return Err(CallError::OutOfMemory),
     }
     Ok(is_match.into())
 }
@@ -84,7 +84,7 @@ fn regexp_matches(call: &Call<'_>, ignores_case: bool) -> Result<Value, CallErro
 struct Matcher {
     regex: Regex,
     cache: Cache,
-    memory: MemoryCharge,
+    memory: CacheCharge,
 }
 
 fn compile_regexp(pattern: &str, ignores_case: bool) -> Result<Regex, String> {

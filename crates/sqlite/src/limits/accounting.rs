@@ -268,40 +268,62 @@ impl MemoryCharge {
         self.0 += bytes;
         Ok(())
     }
-
-    /// Raises the charge to at least `bytes`, for a value that the caller could also compute again.
-    pub(crate) fn grow_cache_to(&mut self, bytes: usize) -> CacheCharge {
-        let Some(growth) = bytes.checked_sub(self.0).filter(|growth| *growth > 0) else {
-            return CacheCharge::Granted;
-        };
-        let has_room = ACCOUNT.with(|account| {
-            let scan_limit = (account.scan.get() != ScanState::Inactive).then(|| scan_bytes_max() as i64);
-            let limit = account.write_bytes_max.get().or(scan_limit);
-            limit.is_none_or(|limit| account.used.get() + growth as i64 <= limit / 2)
-        });
-        if !has_room {
-            return CacheCharge::NoRoom;
-        }
-        if !try_charge_memory(growth) {
-            return CacheCharge::Denied;
-        }
-        self.0 = bytes;
-        CacheCharge::Granted
-    }
-}
-
-/// The result of [`MemoryCharge::grow_cache_to`].
-pub(crate) enum CacheCharge {
-    Granted,
-    /// The write or the scan would use more than half of its limit. It must drop the value, and can continue.
-    NoRoom,
-    /// The statement must fail, as if SQLite had been denied an allocation.
-    Denied,
 }
 
 impl Drop for MemoryCharge {
     fn drop(&mut self) {
         record_free(self.0);
+    }
+}
+
+/// The memory of a value that a statement keeps, but could also compute again.
+pub(crate) enum CacheCharge {
+    /// The value counts toward the limit of a read.
+    Read(MemoryCharge),
+    /// A write or a scan keeps the value only while [`Share::Apply`] has room. The value does not count toward its limit,
+    /// because it could otherwise take the memory that a logged write needs later.
+    Optional(Reservation),
+}
+
+/// The result of [`CacheCharge::grow_to`].
+pub(crate) enum CacheOutcome {
+    Granted,
+    /// The statement must drop the value, and can continue.
+    NoRoom,
+    /// The statement must fail, as if SQLite had been denied an allocation.
+    Denied,
+}
+
+impl CacheCharge {
+    /// Creates an empty charge for the statement that is running on this thread.
+    pub(crate) fn new() -> Self {
+        let is_read = |account: &MemoryAccount| {
+            account.write_bytes_max.get().is_none() && account.scan.get() == ScanState::Inactive
+        };
+        if ACCOUNT.with(|account| is_read(account)) {
+            Self::Read(MemoryCharge::default())
+        } else {
+            Self::Optional(Reservation::new(Share::Apply))
+        }
+    }
+
+    /// Raises the charge to at least `bytes`.
+    pub(crate) fn grow_to(&mut self, bytes: usize) -> CacheOutcome {
+        match self {
+            Self::Read(charge) if bytes > charge.0 => {
+                if !try_charge_memory(bytes - charge.0) {
+                    return CacheOutcome::Denied;
+                }
+                charge.0 = bytes;
+            }
+            Self::Optional(reservation) if bytes > reservation.bytes() => {
+                if reservation.try_resize(bytes).is_err() {
+                    return CacheOutcome::NoRoom;
+                }
+            }
+            Self::Read(_) | Self::Optional(_) => {}
+        }
+        CacheOutcome::Granted
     }
 }
 

@@ -67,10 +67,10 @@ fn patterns_and_search_caches_are_counted() {
 }
 
 #[test]
-fn write_succeeds_without_room_for_its_patterns() {
-    let scope = MemoryScope::for_write(16 << 20, u64::MAX);
+fn patterns_do_not_count_toward_the_limit_of_a_write() {
+    let scope = MemoryScope::for_write(2 << 20, u64::MAX);
     let bytes = measure_statement(&scope, "", "a{20000}", 10);
-    assert!((1 << 20..=8 << 20).contains(&bytes), "{bytes}");
+    assert!(bytes < 100_000, "{bytes}");
 }
 
 #[test]
