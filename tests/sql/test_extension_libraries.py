@@ -214,7 +214,13 @@ class SpatiaLite:
         nearest = "SELECT fid FROM KNN WHERE f_table_name = 'item' AND ref_geometry = MakePoint(9, 1, 4326)"
         for path in ("/db/query", "/db/execute"):
             check_refused(node, path, nearest, "KNN tables are not supported")
-            for call in ("CreateMbrCache('road', 'path')", "GetSpatialIndexExtent('main', 'item', 'place')"):
+            for call in (
+                "CreateMbrCache('road', 'path')",
+                "GeomFromTWKB(MakePoint(1, 1, 4326))",
+                "GetSpatialIndexExtent('main', 'item', 'place')",
+                "MD5TotalChecksum(NULL)",
+                "ST_Subdivide(MakePoint(1, 1, 4326), 1)",
+            ):
                 check_refused(node, path, f"SELECT {call}", "not authorized to use function")
         path = node.directory / "written"
         calls = ["BlobFromFile('/etc/passwd')", f"BlobToFile(x'00', '{path}')", "XB_LoadXML('/etc/passwd')"]

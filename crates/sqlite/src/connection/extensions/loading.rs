@@ -33,8 +33,15 @@ const SETTING_FUNCTIONS: &[&str] = &[
 
 /// SpatiaLite's `CreateMbrCache` creates an index in the connection's memory, so later writes would depend on the
 /// connection's age (invariant D3). Its module remains, because an imported table with such an index needs it.
-/// `GetSpatialIndexExtent` crashes in the same way as the [KNN module](knn_module).
-const UNSUPPORTED_FUNCTIONS: &[&str] = &["CreateMbrCache", "GetSpatialIndexExtent"];
+/// `GetSpatialIndexExtent` crashes in the same way as the [KNN module](knn_module). The other functions also crash plain
+/// SQLite, e.g. `MD5TotalChecksum` if there are no rows.
+const UNSUPPORTED_FUNCTIONS: &[&str] = &[
+    "CreateMbrCache",
+    "GeomFromTWKB",
+    "GetSpatialIndexExtent",
+    "MD5TotalChecksum",
+    "ST_Subdivide",
+];
 
 /// These functions of SQLite's `eval` extension, sqlean and SpatiaLite run their argument as SQL, which would bypass
 /// the checks of a statement's text and bytecode. SpatiaLite's functions also call `sqlite3_enable_load_extension` in the
