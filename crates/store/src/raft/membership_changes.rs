@@ -246,7 +246,11 @@ impl MembershipChanges {
             return Err(Error::Membership(MembershipError::Rejected(text)));
         }
         match policy {
-            RemovalPolicy::PreserveQuorum => self.check_quorum_without(id.0, &member.name).await,
+            RemovalPolicy::PreserveQuorum => {
+                // A former leader receives no responses, so it would report healthy voters as unreachable.
+                let term = self.node.require_leadership(Leadership::Active)?;
+                term.run(self.check_quorum_without(id.0, &member.name)).await?
+            }
             RemovalPolicy::Force => Ok(()),
         }
     }

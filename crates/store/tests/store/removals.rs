@@ -83,6 +83,21 @@ async fn simultaneous_removals_succeed_if_a_quorum_remains() {
     assert_eq!(leader.membership().members().len(), 2);
 }
 
+#[tokio::test(start_paused = true)]
+async fn removal_that_coincides_with_a_handover_does_not_blame_healthy_voters() {
+    let cluster = Cluster::form_inline(&["a", "b", "c", "d"]).await;
+    sleep(2 * SECOND).await;
+    let leader = &cluster.nodes[0];
+    let later_removal = async {
+        sleep(SECOND / 10).await;
+        remove(leader, "b").await
+    };
+    let results: [_; 2] = tokio::join!(remove(leader, "a"), later_removal).into();
+    // A client sends such a request to the next leader.
+    let can_continue = |result: &Result<(), Error>| matches!(result, Ok(()) | Err(Error::NotLeader { .. }));
+    assert!(results.iter().all(can_continue), "{results:?}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn rejected_removal_does_not_restart_the_running_write() {
     let mut cluster = Cluster::form(&["a", "b", "c"]).await;
