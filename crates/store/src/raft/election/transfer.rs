@@ -276,6 +276,10 @@ impl LeadershipTransfers {
         let Some(transfer) = transfer.as_mut().filter(|transfer| transfer.term == term) else {
             return false;
         };
+        // A concurrent removal can take the successor's vote after it has been chosen.
+        if !metrics.membership_config.voter_ids().any(|id| id == transfer.successor) {
+            return true;
+        }
         let match_index = membership::match_index(metrics, transfer.successor);
         if match_index > transfer.match_index {
             transfer.match_index = match_index;
