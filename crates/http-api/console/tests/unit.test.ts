@@ -462,7 +462,7 @@ test("a time in a gap moves to the closest bound of a range, with its microsecon
 });
 
 test("only a long column list of the outermost SELECT is shortened", () => {
-  const columns = '"pet"."id", "pet"."from", "pet"."nick"';
+  const columns = '"pet"."id", "pet"."from", "pet"."nick", "pet"."weight", "pet"."created_at"';
   for (const [sql, expected] of [
     [`SELECT ${columns} FROM "pet" WHERE "pet"."id" = ?`, 'SELECT … FROM "pet" WHERE "pet"."id" = ?'],
     [`select distinct ${columns} from pet`, "select distinct … from pet"],
@@ -470,7 +470,12 @@ test("only a long column list of the outermost SELECT is shortened", () => {
     [`INSERT INTO old SELECT ${columns} FROM pet`, "INSERT INTO old SELECT … FROM pet"],
   ] as const)
     assert.equal(shortenColumnList(sql), expected);
-  for (const sql of ["SELECT count(*) FROM pet", `SELECT ${columns}`, `DELETE FROM pet RETURNING ${columns}`])
+  for (const sql of [
+    "SELECT sum(amount_in_cents) AS total FROM pet",
+    `SELECT ${columns}; DELETE FROM pet`,
+    `SELECT ${columns}`,
+    `DELETE FROM pet RETURNING ${columns}`,
+  ])
     assert.equal(shortenColumnList(sql), sql);
 });
 

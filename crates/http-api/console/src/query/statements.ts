@@ -126,17 +126,22 @@ export function isUnfilteredWrite(part: ParsedStatement): boolean {
   return true;
 }
 
+/** A statement of at most this length fits in a one-line summary. */
+const SUMMARY_LENGTH_MAX = 80;
+
 /** A longer column list would push the table's name out of a one-line summary. */
 const COLUMN_LIST_LENGTH_MAX = 24;
 
 /** Replaces a long column list of the outermost SELECT with `…`, because an ORM lists every column in every query. */
 export function shortenColumnList(sql: string): string {
+  if (sql.length <= SUMMARY_LENGTH_MAX) return sql;
   let depth = 0;
   let listStart: number | undefined;
   let previous = "";
   for (const token of tokenize(sql)) {
     if (token.kind === "open") depth++;
     if (token.kind === "close") depth--;
+    if (token.kind === "end") listStart = undefined;
     const word = depth === 0 ? token.text.toUpperCase() : "";
     if (word === "SELECT" || (word === "DISTINCT" && previous === "SELECT")) listStart = token.to;
     // `IS DISTINCT FROM` is an operator.
