@@ -245,7 +245,8 @@ pub(crate) fn with_page_progress<T>(
     should_continue: &mut dyn FnMut(u64) -> bool,
     work: impl FnOnce() -> T,
 ) -> T {
-    struct Handler<'h>(&'h Connection, &'h mut dyn FnMut(u64) -> bool);
+    // The callback must not use the `Connection`, which rusqlite borrows exclusively while it prepares a statement.
+    struct Handler<'h>(*mut ffi::sqlite3, &'h mut dyn FnMut(u64) -> bool);
     struct Uninstall<'c>(&'c Connection);
 
     impl Drop for Uninstall<'_> {
@@ -257,11 +258,14 @@ pub(crate) fn with_page_progress<T>(
 
     unsafe extern "C" fn on_progress(handler: *mut c_void) -> c_int {
         // SAFETY: the pointer refers to the `Handler` below, which nothing else accesses while it is installed.
-        let Handler(connection, should_continue) = unsafe { &mut *handler.cast::<Handler<'_>>() };
-        c_int::from(!should_continue(pages_read(connection)))
+        let Handler(db, should_continue) = unsafe { &mut *handler.cast::<Handler<'_>>() };
+        // SAFETY: SQLite is calling the handler of this handle, so the handle is alive.
+        let pages = unsafe { read_handle_counter(*db, ffi::SQLITE_DBSTATUS_CACHE_MISS, 0) };
+        c_int::from(!should_continue(pages as u64))
     }
 
-    let mut handler = Handler(connection, should_continue);
+    // SAFETY: only the callback uses the handle, and `_uninstall` removes it while `connection` is still borrowed.
+    let mut handler = Handler(unsafe { connection.handle() }, should_continue);
     let _uninstall = Uninstall(connection);
     // SAFETY: the handle is alive, and `_uninstall` removes the callback before `handler` is dropped. The callback only
     // reads a counter, so it does not modify the connection.
@@ -270,18 +274,18 @@ pub(crate) fn with_page_progress<T>(
 }
 
 fn read_counter(connection: &Connection, status_counter: c_int, reset_flag: c_int) -> usize {
+    // SAFETY: the handle is alive.
+    unsafe { read_handle_counter(connection.handle(), status_counter, reset_flag) }
+}
+
+/// # Safety
+///
+/// `db` must be an open connection that no other thread is using.
+unsafe fn read_handle_counter(db: *mut ffi::sqlite3, status_counter: c_int, reset_flag: c_int) -> usize {
     let mut current = 0;
     let mut highest = 0;
-    // SAFETY: the handle is alive and both out pointers are valid.
-    unsafe {
-        ffi::sqlite3_db_status(
-            connection.handle(),
-            status_counter,
-            &raw mut current,
-            &raw mut highest,
-            reset_flag,
-        )
-    };
+    // SAFETY: the caller guarantees that the handle is alive, and both out pointers are valid.
+    unsafe { ffi::sqlite3_db_status(db, status_counter, &raw mut current, &raw mut highest, reset_flag) };
     usize::try_from(current).unwrap_or(usize::MAX / 4)
 }
 

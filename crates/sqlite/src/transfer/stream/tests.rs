@@ -324,6 +324,22 @@ fn database_corrupted_at_source_is_rejected() {
     );
 }
 
+/// With a large schema, SQLite already reports progress while it prepares the integrity check.
+#[test]
+fn database_with_many_tables_is_received() {
+    let mut fixture = Fixture::new();
+    let tables = (0..200).map(|number| format!("CREATE TABLE t{number}(a NOT NULL, b UNIQUE);"));
+    let script = format!("BEGIN; {} COMMIT", String::from_iter(tables));
+    fixture.writer.execute_batch(&script).unwrap();
+    let mut database = fixture.pin_stream(JournalMode::Wal);
+    let bytes = read_all(&mut database, 4096);
+    let mut receiver = fixture.open_receiver(1);
+    receiver.write(&bytes).unwrap();
+    let summary = stream_summary(&database, &bytes);
+    let finished = receiver.finish(summary, &DatabaseOptions::default(), &mut |_, _| true);
+    finished.unwrap();
+}
+
 #[test]
 fn receiver_resumes_only_the_same_copy() {
     let mut fixture = Fixture::new();
