@@ -114,7 +114,8 @@ cause_conflict() {
   start_second_cluster -auto-backup backup.json stray
   quorlite -H localhost:5001 -e 'CREATE TABLE pet(id)'
   quorlite backup now -H localhost:5001
-  stray=$(quorlite status -H localhost:5001 auto_backups.archive.history)
+  # The status has no history until the node has begun to archive its log.
+  until stray=$(quorlite status -H localhost:5001 auto_backups.archive.history) && [ "$stray" != null ]; do sleep 0.05; done
   kill -9 "$(cat "$PAGE/localhost:5001.pid")"
   quorlite backup list >"$PAGE/conflict.log" || status=$?
   [ "$status" = 3 ]
