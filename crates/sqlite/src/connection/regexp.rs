@@ -6,7 +6,7 @@
 //!
 //! SQLite keeps every pattern of a statement until the statement ends, so the patterns and their search caches count
 //! toward the node's memory budget (invariant D12). Only the engine of `regex` reports their size. A write compiles
-//! a pattern again for each row if there is no room to keep it, so that it also succeeds on a replica with less memory.
+//! a pattern again for each row if it does not fit, so that the write also succeeds on a replica with less memory.
 
 use std::borrow::Cow;
 

@@ -280,7 +280,7 @@ impl Drop for MemoryCharge {
 pub(crate) enum CacheCharge {
     /// The value counts toward the limit of a read.
     Read(MemoryCharge),
-    /// A write or a scan keeps the value only while [`Share::Apply`] has room. The value does not count toward its limit,
+    /// A write or a scan keeps the value only if it fits in [`Share::Apply`]. The value does not count toward its limit,
     /// because it could otherwise take the memory that a logged write needs later.
     Optional(Reservation),
 }

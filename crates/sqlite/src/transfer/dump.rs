@@ -56,7 +56,7 @@ mod tests {
 /// Output is buffered up to this size before it is passed to the sink.
 const CHUNK_BYTES: usize = 64 * 1024;
 
-/// SQLite's limit on the columns of a table, a result and an INSERT. A table of this width has no room for its rowid.
+/// SQLite's limit on the columns of a table, a result and an INSERT. A table of this width cannot add its rowid.
 const COLUMNS_MAX: usize = 2000;
 
 const HEX_DIGITS: &[u8; 16] = b"0123456789ABCDEF";
