@@ -30,7 +30,7 @@ import urllib.request
 import pytest
 
 import quorlite
-from harness import tools
+from harness import single_node_recovery, tools
 from harness.cluster import ROOT, die_with_parent, output, wait_for
 from harness.pages import find_section_blocks, matches
 
@@ -676,6 +676,8 @@ class Runbook:
         self.page = RUNBOOK.read_text() + RARE_FAILURES.read_text()
         self.preparation = find_section_blocks(self.page, "Before you start")
         self.followed = {commands for commands, _ in self.preparation + find_section_blocks(self.page, REBUILD)}
+        # test_installation.py and test_compose.py run these blocks, which need a single node.
+        self.followed.update(commands for commands, _ in single_node_recovery.BLOCKS)
         self.voters, self.replica = ["db1.lan", "db2.lan", "db3.lan"], REPLICA
 
     def follow(self, heading):

@@ -7,9 +7,8 @@ from harness.cluster import ROOT, wait_for
 from harness.pages import find_section_blocks, matches
 
 RUNBOOK = ROOT / "docs/operations/disaster-recovery.md"
-CHECK_ARCHIVE, RESTORE_SERVICE, RESTORE_CONTAINER, CHECK_RESULT = find_section_blocks(
-    RUNBOOK.read_text(), "Restore a single node"
-)
+BLOCKS = find_section_blocks(RUNBOOK.read_text(), "Restore a single node")
+CHECK_ARCHIVE, RESTORE_SERVICE, RESTORE_CONTAINER, CHECK_RESULT = BLOCKS
 PAGE_BYTES = 4096
 
 
