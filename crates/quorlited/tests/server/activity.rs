@@ -188,6 +188,10 @@ async fn events_of_all_nodes_are_merged_and_outlive_the_leader() {
         .wait_for("/quorlite/events", |events| has_all_voters(events.json()))
         .await;
     follower.download("/db/backup?noleader").await;
+    // A follower reports an election only if it has observed the previous leader.
+    for follower in &cluster.nodes[1..] {
+        follower.wait_for_log("following leader term=1").await;
+    }
     cluster.nodes.remove(0).stop().await;
     let find_election = |events| find_event(events, "was elected leader in term 2");
     let is_reported_twice = |event: Value| event["reported_by"].as_array().unwrap().len() == 2;
