@@ -22,6 +22,7 @@ const REQUIRED_PATCHES: &[&str] = &[
     "sqlite/geopoly-nan",
     "sqlite/hide-database-paths",
     "sqlite/hide-system-tables",
+    "sqlite/keep-expiry",
     "sqlite/length-limit",
     "sqlite/library-functions",
     "sqlite/library-loading",
