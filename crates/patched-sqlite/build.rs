@@ -36,6 +36,9 @@ const SQLITE_OPTIONS: &[&str] = &[
     "SQLITE_ENABLE_SESSION",
     "SQLITE_ENABLE_STAT4",
     "SQLITE_SOUNDEX",
+    // Every connection loads all samples of all indexes. With the default of 24, ANALYZE takes most of a small node's
+    // memory for connections, and 8 samples give almost the same plans. The number affects the results of writes (D3).
+    "SQLITE_STAT4_SAMPLES=8",
     "SQLITE_THREADSAFE=2",
     "SQLITE_USE_URI",
 ];
