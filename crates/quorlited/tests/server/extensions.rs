@@ -334,3 +334,35 @@ async fn write_that_crashes_an_extension_is_not_replayed() {
     assert!(rows.contains("[[1],[2]]"), "{rows}");
     server.stop().await;
 }
+
+/// The C source of an extension whose function changes the schema like SpatiaLite's `CreateTopology()`.
+const MIGRATE_EXTENSION_SOURCE: &str = r#"
+#include <sqlite3ext.h>
+SQLITE_EXTENSION_INIT1
+static void add_column(sqlite3_context *call, int count, sqlite3_value **values) {
+  const char *sql = "ALTER TABLE place ADD geometry; CREATE INDEX place_geometry ON place(geometry)";
+  sqlite3_result_int(call, sqlite3_exec(sqlite3_context_db_handle(call), sql, 0, 0, 0));
+}
+int sqlite3_migrate_init(sqlite3 *db, char **error, const sqlite3_api_routines *api) {
+  SQLITE_EXTENSION_INIT2(api);
+  return sqlite3_create_function(db, "add_column", 0, SQLITE_UTF8 | SQLITE_DETERMINISTIC, 0, add_column, 0, 0);
+}"#;
+
+#[tokio::test]
+async fn statement_stops_after_its_function_has_changed_the_schema() {
+    let libraries = tempfile::tempdir().unwrap();
+    compile_extension(libraries.path(), "migrate", MIGRATE_EXTENSION_SOURCE);
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &["-extensions-path", libraries.path().to_str().unwrap()]).await;
+    let execute = async |body| server.post_text("/db/execute", body).await;
+    execute(r#"["CREATE TABLE t(a)", "CREATE TABLE place(id INTEGER PRIMARY KEY)"]"#).await;
+
+    // ALTER TABLE frees the definition of `t`, which the insert would pass to the preupdate hook.
+    let nested = execute(r#"["INSERT INTO t SELECT add_column()"]"#).await;
+    assert!(nested.contains("error"), "{nested}");
+    let plain = execute(r#"["SELECT add_column()", "INSERT INTO place(geometry) VALUES(1)"]"#).await;
+    assert!(!plain.contains("error"), "{plain}");
+    let rows = server.post_text("/db/query", r#"["SELECT count(*) FROM t"]"#).await;
+    assert!(rows.contains("[[0]]"), "{rows}");
+    server.stop().await;
+}
