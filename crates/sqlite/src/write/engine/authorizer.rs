@@ -414,7 +414,7 @@ fn authorize_read(context: &WriterContext, table: &str, column: &str) -> Result<
     }
     if context.authorizer.phase() == StatementPhase::Preparing && context.schema.is_virtual_table(table) {
         context.authorizer.add_flags(StatementFlags::VIRTUAL);
-        if column.eq_ignore_ascii_case("rank") {
+        if column.eq_ignore_ascii_case("rank") && context.schema.virtual_tables().fts5_tables.contains(table) {
             context.authorizer.add_flags(StatementFlags::FTS_RANK);
         }
     }

@@ -3,7 +3,7 @@
 use protocol::request::RequestKind;
 
 use super::{Fixture, make_write_request};
-use crate::connection::extensions::{Extensions, Library, LocalExtension};
+use crate::connection::extensions::{BuiltIn, Extensions, Library, LocalExtension};
 use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
 use crate::limits::sizes::SqlLimits;
@@ -233,6 +233,29 @@ fn fts_ranks_can_be_read_but_not_stored() {
         "[a: x;x y]"
     );
     assert!(!db.execute("INSERT INTO f(f, rank) VALUES('merge', 4)").starts_with('!'));
+}
+
+#[test]
+fn rank_is_an_ordinary_column_in_other_virtual_tables() {
+    let mut db = Fixture::with_options(DatabaseOptions {
+        extensions: Extensions::new(vec![LocalExtension::BuiltIn(BuiltIn::Vec)]),
+        ..DatabaseOptions::default()
+    });
+    db.execute("CREATE VIRTUAL TABLE fts5_notes USING fts5(a)");
+    for (table, module, row) in [
+        (
+            "vectors",
+            "vec0(embedding float[1], rank integer)",
+            "(embedding, rank) VALUES('[1]', 3)",
+        ),
+        ("boxes", "rtree(id, low, high, +rank)", " VALUES(1, 0, 1, 3)"),
+        ("pages", "fts4(body, rank)", " VALUES('fts5', 3)"),
+    ] {
+        db.execute(&format!("CREATE VIRTUAL TABLE {table} USING {module}"));
+        db.execute(&format!("INSERT INTO {table}{row}"));
+        let deleted = db.execute(&format!("DELETE FROM {table} WHERE rank = 3"));
+        assert!(deleted.ends_with("/1"), "{table}: {deleted}");
+    }
 }
 
 #[test]
