@@ -308,6 +308,35 @@ async fn regexp_patterns_leave_a_small_replica_the_memory_for_a_logged_write() {
 }
 
 #[tokio::test]
+async fn small_replica_compiles_the_largest_regexp_pattern_once_per_statement() {
+    let (leader, _leader_dir) = start_with_limit(1024, &["-node-id", "large"]).await;
+    let (replica, _replica_dir) = join_with_limit(&leader, 64).await;
+    // Compiling either pattern for each row would take far longer than the test may wait. The search cache of the second
+    // pattern does not fit on the replica.
+    for (pattern, rows) in [(r"^\w{3,83}$", 50_000), ("a{0,50000}b", 3_000)] {
+        let numbers = format!("WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT {rows})");
+        let count = format!("SELECT count(*) FROM c WHERE 'aab' || n REGEXP '{pattern}'");
+        execute_ok(&leader, &format!("{numbers} INSERT INTO t {count}")).await;
+        let is_applied = |response: &launcher::TestResponse| response.body.contains(&format!("[{rows}]"));
+        replica
+            .wait_for("/db/query?level=none&q=SELECT+a+FROM+t", is_applied)
+            .await;
+    }
+}
+
+#[tokio::test]
+async fn read_reserves_the_memory_for_compiling_a_large_regexp_pattern() {
+    let (server, _temp_dir) = start_with_limit(64, &[]).await;
+    let read = async |sql: &str| server.post_text("/db/query", &json!([sql]).to_string()).await;
+    let largest = read(r"SELECT 'José' REGEXP '^\w{3,83}$'").await;
+    assert!(largest.contains("[[1]]"), "{largest}");
+    // Both compiled patterns would fit, but the first leaves too little memory for compiling the second.
+    let both = read(r"SELECT 'José' REGEXP '^\w{3,83}$', 'José' REGEXP '^\w{3,50}$'").await;
+    assert!(both.contains("has left for results"), "{both}");
+    wait_for_memory_usage(&server, "results", |used| used == 0).await;
+}
+
+#[tokio::test]
 async fn small_replica_catches_up_by_snapshot_and_reports_what_it_cannot_read() {
     let (leader, _leader_dir) = start_with_limit(1024, &["-node-id", "large"]).await;
     let (replica, _replica_dir) = join_with_limit(&leader, 64).await;

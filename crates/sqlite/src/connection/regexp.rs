@@ -2,7 +2,7 @@
 //!
 //! A pattern that exceeds the size limit makes a write fail, so all nodes must accept the same patterns (invariant D3).
 //! However, the `regex` crate limits the memory of the automaton, whose states are twice as large on 64 bits. For example,
-//! `\w{30}` fits only on 32 bits. A 32-bit node therefore computes whether a pattern would fit on 64 bits.
+//! `\w{90}` fits only on 32 bits. A 32-bit node therefore computes whether a pattern would fit on 64 bits.
 //!
 //! SQLite keeps every pattern of a statement until the statement ends, so the patterns and their search caches count
 //! toward the node's memory budget (invariant D12). Only the engine of `regex` reports their size. A write compiles
@@ -10,6 +10,7 @@
 
 use std::borrow::Cow;
 
+use memory::{Reservation, Share};
 use parking_lot::Mutex;
 use protocol::rows::CellRef;
 use regex_automata::Input;
@@ -21,13 +22,20 @@ use rusqlite::types::Value;
 
 use crate::error::Error;
 use crate::ffi::scalar::{self, Call, CallError, ScalarFunction};
-use crate::limits::accounting::{CacheCharge, CacheOutcome};
+use crate::limits::accounting::{self, CacheCharge, CacheOutcome};
 
 #[cfg(test)]
 mod tests;
 
-/// Maximum size of a compiled `REGEXP` pattern. For example, `\w{1000}` exceeds it.
-const REGEXP_COMPILED_BYTES_MAX: usize = 1 << 20;
+/// Maximum size of a compiled `REGEXP` pattern. For example, `\w{100}` exceeds it. The smallest node must be able to keep
+/// such a pattern during a write, or it would compile the pattern for each row.
+const REGEXP_COMPILED_BYTES_MAX: usize = 4 << 20;
+
+/// A read compiles a pattern up to this size without a reservation. Only a few reads run at the same time.
+const REGEXP_SMALL_BYTES_MAX: usize = 1 << 20;
+
+/// Compiling needs this multiple of the size limit, for the builder and the automata of both directions.
+const COMPILE_MEMORY_FACTOR: usize = 3;
 
 /// Maximum length of a `REGEXP` pattern. The parser runs before the compiled size is known, and it needs about 4 KB for
 /// each byte of a Unicode class such as `\w`.
@@ -59,7 +67,7 @@ fn regexp_matches(call: &Call<'_>, ignores_case: bool) -> Result<Value, CallErro
     let mut matcher = match slot.take() {
         Some(matcher) => matcher,
         None => {
-            let regex = compile_regexp(&value_to_text(call.arguments[0]), ignores_case).map_err(CallError::Message)?;
+            let regex = compile_regexp(&value_to_text(call.arguments[0]), ignores_case)?;
             Box::new(Matcher {
                 cache: regex.create_cache(),
                 regex,
@@ -70,9 +78,8 @@ fn regexp_matches(call: &Call<'_>, ignores_case: bool) -> Result<Value, CallErro
     let text = value_to_text(call.arguments[1]);
     let input = Input::new(&*text).earliest(true);
     let is_match = matcher.regex.search_half_with(&mut matcher.cache, &input).is_some();
-    // The search fills the cache, so the size is known only now. The cache does not report its spare capacity.
-    let bytes = REGEXP_OVERHEAD_BYTES + matcher.regex.memory_usage() + 2 * matcher.cache.memory_usage();
-    match matcher.memory.grow_to(bytes) {
+    // The search fills the cache, so the size is known only now.
+    match matcher.reserve_memory() {
         CacheOutcome::Granted => *slot = Some(matcher),
         CacheOutcome::NoRoom => {}
         CacheOutcome::Denied => return Err(CallError::OutOfMemory),
@@ -87,34 +94,78 @@ struct Matcher {
     memory: CacheCharge,
 }
 
-fn compile_regexp(pattern: &str, ignores_case: bool) -> Result<Regex, String> {
-    if pattern.len() > REGEXP_PATTERN_BYTES_MAX {
-        return Err(format!(
-            "REGEXP pattern is longer than {REGEXP_PATTERN_BYTES_MAX} bytes; split it into several patterns"
-        ));
+impl Matcher {
+    /// Counts the matcher's memory. Empties the search cache if there is no room for it, which costs far less than
+    /// compiling the pattern again.
+    fn reserve_memory(&mut self) -> CacheOutcome {
+        let outcome = self.memory.grow_to(self.estimate_bytes());
+        if !matches!(outcome, CacheOutcome::NoRoom) {
+            return outcome;
+        }
+        self.cache = self.regex.create_cache();
+        self.memory.grow_to(self.estimate_bytes())
     }
+
+    fn estimate_bytes(&self) -> usize {
+        // The cache does not report its spare capacity.
+        REGEXP_OVERHEAD_BYTES + self.regex.memory_usage() + 2 * self.cache.memory_usage()
+    }
+}
+
+fn compile_regexp(pattern: &str, ignores_case: bool) -> Result<Regex, CallError> {
+    if pattern.len() > REGEXP_PATTERN_BYTES_MAX {
+        return Err(CallError::Message(format!(
+            "REGEXP pattern is longer than {REGEXP_PATTERN_BYTES_MAX} bytes; split it into several patterns"
+        )));
+    }
+    // Only compiling reveals the size, so a read raises its limit in steps, and reserves the memory for each step. A write
+    // needs no reservation, because only one write runs at a time, and it must succeed on every node.
+    let mut bytes_max = if accounting::is_read() {
+        REGEXP_SMALL_BYTES_MAX
+    } else {
+        REGEXP_COMPILED_BYTES_MAX
+    };
+    let mut reservation = Reservation::new(Share::Results);
+    loop {
+        match compile_within(pattern, ignores_case, bytes_max) {
+            Ok(regex) => return Ok(regex),
+            Err(regex::Error::CompiledTooBig(_)) if bytes_max < REGEXP_COMPILED_BYTES_MAX => bytes_max *= 2,
+            Err(regex::Error::CompiledTooBig(_)) => {
+                return Err(CallError::Message(format!(
+                    "invalid REGEXP pattern: the compiled pattern exceeds the size limit of {} MiB; replace a large \
+                     repetition count with a check of length(), or \\w with the ASCII class [[:word:]]",
+                    REGEXP_COMPILED_BYTES_MAX >> 20
+                )));
+            }
+            Err(error) => return Err(CallError::Message(format!("invalid REGEXP pattern: {error}"))),
+        }
+        if let Err(denial) = reservation.try_resize(COMPILE_MEMORY_FACTOR * (bytes_max - REGEXP_SMALL_BYTES_MAX)) {
+            accounting::record_result_denial(denial);
+            return Err(CallError::OutOfMemory);
+        }
+    }
+}
+
+/// Compiles `pattern` if it takes at most `bytes_max` on 64 bits.
+fn compile_within(pattern: &str, ignores_case: bool, bytes_max: usize) -> Result<Regex, regex::Error> {
     let build = |bytes_max, captures| build_regex(pattern, ignores_case, bytes_max, captures);
     // A pattern within this limit fits on 64 bits, even if it consists only of states.
-    let safe_bytes = REGEXP_COMPILED_BYTES_MAX / STATE_BYTES_ON_64_BITS * STATE_BYTES;
-    let compiled = match build(safe_bytes, WhichCaptures::All) {
-        Err(regex::Error::CompiledTooBig(_)) if safe_bytes < REGEXP_COMPILED_BYTES_MAX => {
-            if fits_on_64_bits(pattern, ignores_case, REGEXP_COMPILED_BYTES_MAX) {
-                build(REGEXP_COMPILED_BYTES_MAX, WhichCaptures::All)
-            } else {
-                Err(regex::Error::CompiledTooBig(REGEXP_COMPILED_BYTES_MAX))
-            }
+    let safe_bytes = bytes_max / STATE_BYTES_ON_64_BITS * STATE_BYTES;
+    let regex = match build(safe_bytes, WhichCaptures::All) {
+        Err(regex::Error::CompiledTooBig(_))
+            if safe_bytes < bytes_max && fits_on_64_bits(pattern, ignores_case, bytes_max) =>
+        {
+            build(bytes_max, WhichCaptures::All)?
         }
-        compiled => compiled,
+        compiled => compiled?,
     };
     // Capture groups count toward the size limit, but a search does not need them. Its cache would hold the position of
     // every group in every state, which can take hundreds of megabytes.
-    let compiled = match compiled {
-        Ok(regex) if regex.memory_usage().saturating_mul(regex.captures_len() - 1) > REGEXP_COMPILED_BYTES_MAX => {
-            build(REGEXP_COMPILED_BYTES_MAX, WhichCaptures::Implicit)
-        }
-        compiled => compiled,
-    };
-    compiled.map_err(|error| format!("invalid REGEXP pattern: {error}"))
+    if regex.memory_usage().saturating_mul(regex.captures_len() - 1) <= REGEXP_SMALL_BYTES_MAX {
+        return Ok(regex);
+    }
+    drop(regex);
+    build(bytes_max, WhichCaptures::Implicit)
 }
 
 /// Compiles `pattern` with the same settings and errors as `regex::RegexBuilder`.

@@ -276,6 +276,11 @@ impl Drop for MemoryCharge {
     }
 }
 
+/// Returns whether the statement that is running on this thread belongs to a read, and not to a write or a scan.
+pub(crate) fn is_read() -> bool {
+    ACCOUNT.with(|account| account.write_bytes_max.get().is_none() && account.scan.get() == ScanState::Inactive)
+}
+
 /// The memory of a value that a statement keeps, but could also compute again.
 pub(crate) enum CacheCharge {
     /// The value counts toward the limit of a read.
@@ -297,10 +302,7 @@ pub(crate) enum CacheOutcome {
 impl CacheCharge {
     /// Creates an empty charge for the statement that is running on this thread.
     pub(crate) fn new() -> Self {
-        let is_read = |account: &MemoryAccount| {
-            account.write_bytes_max.get().is_none() && account.scan.get() == ScanState::Inactive
-        };
-        if ACCOUNT.with(|account| is_read(account)) {
+        if is_read() {
             Self::Read(MemoryCharge::default())
         } else {
             Self::Optional(Reservation::new(Share::Apply))
@@ -422,7 +424,7 @@ pub(crate) fn record_free(bytes: usize) {
     ACCOUNT.with(|account| account.used.set(account.used.get().wrapping_sub(bytes as i64)));
 }
 
-/// Records that the rows of the current statement, which are buffered outside SQLite, do not fit in [`Share::Results`].
+/// Records that memory outside SQLite, such as the current statement's buffered rows, does not fit in [`Share::Results`].
 /// The read or write then fails in the same way as if SQLite had been denied memory.
 pub(crate) fn record_result_denial(denial: Exhausted) {
     if ACCOUNT.with(|account| account.write_bytes_max.get().is_none()) {

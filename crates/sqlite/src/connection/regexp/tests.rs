@@ -34,11 +34,25 @@ fn frozen_format_of_compiled_pattern_sizes() {
             }
         }
     }
-    assert!(compile_regexp(r"^\w{3,20}$", false).is_ok());
-    assert_eq!(
-        compile_regexp(r"^\w{3,21}$", false).unwrap_err(),
-        "invalid REGEXP pattern: Compiled regex exceeds size limit of 1048576 bytes."
-    );
+}
+
+#[test]
+fn frozen_format_of_the_size_limit() {
+    let connection = Connection::open_in_memory().unwrap();
+    install_regexp(&connection).unwrap();
+    let is_match = |pattern: &str| connection.query_row("SELECT 'José' REGEXP ?1", [pattern], |row| row.get(0));
+    // A read reaches the limit in steps, and a write at once.
+    for begin_scope in [MemoryScope::for_read, || MemoryScope::for_write(i64::MAX, u64::MAX)] {
+        let _scope = begin_scope();
+        for pattern in [r"^\w{3,30}$", r"^.{1,1024}$", r"^\w{3,83}$"] {
+            assert_eq!(is_match(pattern), Ok(true), "{pattern}");
+        }
+        let error = is_match(r"^\w{3,84}$").unwrap_err().to_string();
+        assert!(
+            error.contains("size limit of 4 MiB") && error.contains("length()"),
+            "{error}"
+        );
+    }
 }
 
 /// Matches `text` against `count` variants of `pattern` in one statement. Returns the memory in use after the last match.
@@ -76,7 +90,9 @@ fn patterns_do_not_count_toward_the_limit_of_a_write() {
 #[test]
 fn capture_groups_do_not_enlarge_the_search_cache() {
     // A word boundary in text that is not ASCII needs the engine that tracks groups.
-    let regex = compile_regexp(&format!(r"\bé{}|a{{5000}}", "(x?)".repeat(200)), false).unwrap();
+    let regex = compile_regexp(&format!(r"\bé{}|a{{5000}}", "(x?)".repeat(200)), false)
+        .ok()
+        .unwrap();
     let mut cache = regex.create_cache();
     assert!(regex.search_half_with(&mut cache, &Input::new("ä é")).is_some());
     assert!(cache.memory_usage() < 1 << 20, "{}", cache.memory_usage());
