@@ -47,8 +47,8 @@ pytestmark = pytest.mark.upgrade
 
 
 BASELINE_FILE = pathlib.Path(__file__).resolve().with_name("upgrade-baseline")
-OLD_CLUSTER_VERSION = 7
-NEW_CLUSTER_VERSION = 7
+OLD_CLUSTER_VERSION = 8
+NEW_CLUSTER_VERSION = 8
 RAISES_VERSION = NEW_CLUSTER_VERSION > OLD_CLUSTER_VERSION
 # Whether the two builds are known to store different bytes for the same FTS5 index, as SQLite 3.54 and 3.55 do.
 CHANGES_FTS5_LAYOUT = False

@@ -32,10 +32,10 @@ pub const HEADER_BYTES: usize = 8;
 
 /// The newest protocol version that this release supports. To allow rolling upgrades, the preceding version is also
 /// supported, unless it predates 0.3.0 (invariant D11).
-pub const VERSION_NEWEST: u8 = 6;
+pub const VERSION_NEWEST: u8 = 7;
 
 /// The protocol version of 0.3.0, with which compatibility starts.
-const VERSION_FIRST: u8 = 6;
+const VERSION_FIRST: u8 = 7;
 
 /// Maximum frame size on the control channel. Votes and heartbeats take a few hundred bytes, and a list of members
 /// takes a few thousand.

@@ -2,8 +2,8 @@
 //!
 //! Every node must apply an entry in the same way, also during a rolling upgrade, and years later in a restore. A
 //! release therefore keeps the rules of the previous release, and each command names the rules that apply to it. For
-//! example, a node that supports version 8 proposes and applies commands of version 7 for as long as another member
-//! runs 0.3.0. Once every member supports version 8, the leader proposes [`RaiseVersion`](crate::entry::RaiseVersion),
+//! example, a node that supports version 9 proposes and applies commands of version 8 for as long as another member
+//! runs 0.3.0. Once every member supports version 9, the leader proposes [`RaiseVersion`](crate::entry::RaiseVersion),
 //! and stamps all later commands with that version. The version is stored in the database, and never decreases.
 //!
 //! etcd and CockroachDB upgrade in the same way.
@@ -16,7 +16,7 @@ use common::OLDER_RELEASE_HINT;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ClusterVersion {
     /// The rules of 0.3.0.
-    V7 = 7,
+    V8 = 8,
     /// A later version with the rules of [`Self::NEWEST`], to which only tests raise a cluster. No release will have its
     /// number, so a debug build still rejects the data of the real next release.
     #[cfg(debug_assertions)]
@@ -38,16 +38,16 @@ pub enum UnsupportedVersion {
 
 impl ClusterVersion {
     /// The oldest version that this release supports.
-    pub const OLDEST: Self = Self::V7;
+    pub const OLDEST: Self = Self::V8;
 
     /// The newest version that this release supports.
-    pub const NEWEST: Self = Self::V7;
+    pub const NEWEST: Self = Self::V8;
 
     /// Returns the version that has exactly this `number`. The rules of any other version could change a write's result.
     pub fn from_number(number: u32) -> Result<Self, UnsupportedVersion> {
         match number {
-            ..7 => Err(UnsupportedVersion::Older(number)),
-            7 => Ok(Self::V7),
+            ..8 => Err(UnsupportedVersion::Older(number)),
+            8 => Ok(Self::V8),
             #[cfg(debug_assertions)]
             1_000_000 => Ok(Self::NextForTests),
             _ => Err(UnsupportedVersion::Newer(number)),

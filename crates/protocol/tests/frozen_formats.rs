@@ -13,8 +13,8 @@ use protocol::version::ClusterVersion;
 fn frozen_format_of_commands() {
     fixtures::check_message::<Command>("command");
     let mut command = Command::new(None);
-    command.stamp_version(ClusterVersion::V7);
-    let encodings = [("a command of version 7 without an action", command.to_bytes().to_vec())];
+    command.stamp_version(ClusterVersion::V8);
+    let encodings = [("a command of version 8 without an action", command.to_bytes().to_vec())];
     fixtures::check_encodings("command-version", encodings);
 }
 

@@ -116,7 +116,7 @@ fn newest_common_version_is_negotiated() {
             .is_err()
     );
     assert!(hello(0, 0).negotiate_version().is_err());
-    let error = hello(5, 5).negotiate_version().unwrap_err().to_string();
+    let error = hello(6, 6).negotiate_version().unwrap_err().to_string();
     assert!(error.ends_with(common::OLDER_RELEASE_HINT), "{error}");
 }
 

@@ -74,7 +74,7 @@ fn check_version_skip_is_rejected(nodes: &[SupervisedNode], install: impl Fn(u8)
         response.contains("upgrade one release at a time")
     });
     assert!(
-        response.contains("peer supports protocol versions 6 to 7, but this node supports 8 to 9"),
+        response.contains("peer supports protocol versions 7 to 8, but this node supports 9 to 10"),
         "{response}"
     );
     install(2);

@@ -22,7 +22,7 @@ use crate::support::streams::JsonLineStream;
 
 /// The directory for the formats that this release writes. After a format has changed, choose a new name here, and keep
 /// the old directory.
-const CURRENT_FIXTURE: &str = "v7";
+const CURRENT_FIXTURE: &str = "v8";
 
 /// A node's identity is bound to its advertised address, which a single node does not need to listen on. The retention
 /// period of a century makes the change feed independent of today's date.

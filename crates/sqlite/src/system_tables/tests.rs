@@ -1,4 +1,4 @@
-//! Tests the system tables against `fixtures/v7.sqlite`.
+//! Tests the system tables against `fixtures/v8.sqlite`.
 
 use std::fs;
 use std::path::Path;
@@ -15,7 +15,7 @@ use crate::write::writer::DatabaseWriter;
 /// Returns the state stored in the fixture.
 fn fixture_state() -> ReplicaState {
     ReplicaState {
-        version: ClusterVersion::V7,
+        version: ClusterVersion::V8,
         applied: Some(Position { term: 3, index: 7 }),
         effect: 0xfedc_ba98_7654_3210,
         clock_us: 1_700_000_000_000_001,
@@ -61,7 +61,7 @@ fn fixture_key() -> StoredKey {
 
 #[test]
 fn frozen_format_of_system_tables() {
-    let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/v7.sqlite");
+    let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/v8.sqlite");
     if fixtures::should_write(&fixture) {
         write_fixture(&fixture);
     }
@@ -81,7 +81,7 @@ fn frozen_format_of_system_tables() {
 #[test]
 fn other_formats_are_refused_but_not_corrupt() {
     let older = common::OLDER_RELEASE_HINT;
-    for (format, hint) in [(1, older), (5, older), (6, older), (8, "upgrade this node")] {
+    for (format, hint) in [(1, older), (6, older), (7, older), (9, "upgrade this node")] {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("db.sqlite");
         drop(DatabaseWriter::open(&path, &DatabaseOptions::default()).unwrap());

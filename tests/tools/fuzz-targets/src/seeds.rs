@@ -395,7 +395,7 @@ fn sample_peer_requests() -> impl Iterator<Item = PeerRequestKind> {
             settings: sample_settings(),
             former: peer.clone(),
             committed: None,
-            cluster_version_max: 7,
+            cluster_version_max: 8,
         }),
         PeerRequestKind::Notify(NotifyRequest { peer, expect: 3 }),
         PeerRequestKind::Reserve(attempt),

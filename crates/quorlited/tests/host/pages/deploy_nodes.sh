@@ -19,7 +19,7 @@ fails_with 'db9.lan: the node has failed (fatal: extension path' cluster db9.lan
 
 # A package that is too old for the data is not installed, not even on a failed node.
 before=$(snapshot)
-for fields in 'Version: 0.2.0' 'Quorlite-Cluster-Version: 6'; do
+for fields in 'Version: 0.2.0' 'Quorlite-Cluster-Version: 7'; do
   printf '!<arch>\n%s\n' "$fields" >old.deb
   fails_with "too old for the cluster's data" cluster db9.lan --package old.deb
 done

@@ -60,3 +60,14 @@ fn like_pragma_changes_only_its_connection() {
     let counts: [u32; 2] = [&busy, &other].map(count_matches);
     assert_eq!(counts, [1, 3]);
 }
+
+#[test]
+fn frozen_format_of_the_number_of_samples() {
+    let connection = Connection::open_in_memory().unwrap();
+    let sql = "CREATE TABLE t(a UNIQUE);
+        WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 1000) INSERT INTO t SELECT n FROM c;
+        ANALYZE";
+    connection.execute_batch(sql).unwrap();
+    let samples = connection.query_row("SELECT count(*) FROM sqlite_stat4", [], |row| row.get(0));
+    assert_eq!(samples, Ok(8));
+}

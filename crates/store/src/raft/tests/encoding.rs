@@ -42,9 +42,9 @@ fn make_joint_membership() -> Membership {
 fn make_sample_entries() -> Vec<RaftEntry> {
     let mut command = Command::new(Some(CommandAction::Write(WriteRequest::default())));
     command.executed_at = Some(at(4, 3));
-    command.stamp_version(ClusterVersion::V7);
+    command.stamp_version(ClusterVersion::V8);
     let mut empty = Command::new(None);
-    empty.stamp_version(ClusterVersion::V7);
+    empty.stamp_version(ClusterVersion::V8);
     [
         EntryPayload::Blank,
         EntryPayload::Membership(make_joint_membership()),
@@ -120,7 +120,7 @@ fn unknown_entry_kind_is_named_in_the_error() {
 fn command_of_an_unsupported_version_is_rejected() {
     let older = common::OLDER_RELEASE_HINT;
     let next = ClusterVersion::NEWEST.number() + 1;
-    for (version, hint) in [(0, older), (5, older), (6, older), (next, "upgrade this node")] {
+    for (version, hint) in [(0, older), (6, older), (7, older), (next, "upgrade this node")] {
         let mut command = Command::new(None);
         command.version = version;
         let error = codec::decode_entry(at(1, 1), encode_command(&command)).expect_err("unsupported");
