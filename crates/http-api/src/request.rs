@@ -25,7 +25,7 @@ use service::{AccessControl, Caller, Permission, PermissionWatch, ReadConsistenc
 use store::Node;
 
 use crate::ApiState;
-use crate::json::reader::count_items;
+use crate::json::reader::{count_items, count_statement_items};
 use crate::json::results::{ResponseStyle, ResponseTail};
 use crate::next_step::NextStep;
 use crate::response::{self, ApiResponse, revoked_response};
@@ -44,15 +44,27 @@ const UNRESERVED_BODY_BYTES_MAX: usize = 32 * 1024;
 /// Maximum size of a body that contains options instead of SQL statements, such as the body of `/remove`.
 const SHORT_BODY_BYTES_MAX: usize = 1 << 20;
 
+/// What a body contains, which determines the size of its parsed form.
+#[derive(Clone, Copy)]
+pub(crate) enum BodyFormat {
+    /// rqlite's list of statements, in which an array of numbers in the position of a parameter is a BLOB.
+    Statements,
+    /// Any other JSON.
+    Other,
+}
+
 /// Estimates how much memory the parsed form of `json` needs in addition to the text itself. Most JSON items are
 /// parameters and a few are statements, which are larger, so each item is counted as two parameters.
-pub(crate) fn estimate_parsing_overhead(json: &[u8]) -> usize {
+pub(crate) fn estimate_parsing_overhead(json: &[u8], format: BodyFormat) -> usize {
     const NEGLIGIBLE_BELOW_BYTES: usize = 1024;
     if json.len() < NEGLIGIBLE_BELOW_BYTES {
         return 0;
     }
     let item_bytes = 2 * Statement::PARAMETER_OVERHEAD_BYTES;
-    let items = run_cpu_bound(json.len() as u64 / 32, || count_items(json));
+    let items = run_cpu_bound(json.len() as u64 / 32, || match format {
+        BodyFormat::Statements => count_statement_items(json),
+        BodyFormat::Other => count_items(json),
+    });
     items.saturating_mul(item_bytes)
 }
 
@@ -89,23 +101,30 @@ impl ApiRequest {
         PermissionWatch::new(&self.state.ingress.access, &self.caller, self.permission)
     }
 
-    /// Reads the whole body.
+    /// Reads the whole body, which contains SQL text or rqlite's list of statements.
     ///
     /// # Errors
     ///
     /// Returns an error response if the body is too large or incomplete, if the memory budget is exhausted, or if the
     /// client's permission has been revoked in the meantime.
     pub async fn read_body(&mut self) -> Result<Bytes, ApiResponse> {
-        self.read_body_with_limit(self.state.options.body_bytes_max).await
+        self.read_body_with_limit(self.state.options.body_bytes_max, BodyFormat::Statements)
+            .await
+    }
+
+    /// Like [`Self::read_body`], for a request of the libSQL protocol.
+    pub async fn read_libsql_body(&mut self) -> Result<Bytes, ApiResponse> {
+        self.read_body_with_limit(self.state.options.body_bytes_max, BodyFormat::Other)
+            .await
     }
 
     /// Like [`Self::read_body`], but with the lower size limit for a body that contains only options.
     pub async fn read_short_body(&mut self) -> Result<Bytes, ApiResponse> {
-        self.read_body_with_limit(self.state.options.body_bytes_max.min(SHORT_BODY_BYTES_MAX))
-            .await
+        let bytes_max = self.state.options.body_bytes_max.min(SHORT_BODY_BYTES_MAX);
+        self.read_body_with_limit(bytes_max, BodyFormat::Other).await
     }
 
-    async fn read_body_with_limit(&mut self, bytes_max: usize) -> Result<Bytes, ApiResponse> {
+    async fn read_body_with_limit(&mut self, bytes_max: usize, format: BodyFormat) -> Result<Bytes, ApiResponse> {
         let Some(mut body) = self.body.take() else {
             return Ok(Bytes::new());
         };
@@ -115,6 +134,7 @@ impl ApiRequest {
             &mut body,
             declared_length,
             bytes_max,
+            format,
             &mut self.memory
         ));
         let received = watch.guard(receiving).await.map_err(revoked_response)??;
@@ -144,10 +164,11 @@ async fn receive_or_discard_body(
     body: &mut RequestBody,
     declared_length: Option<u64>,
     bytes_max: usize,
+    format: BodyFormat,
     memory: &mut Reservation,
 ) -> Result<Bytes, ApiResponse> {
     let memory_bytes_max = Share::Requests.reservation_max() / 2;
-    let received = receive_body(body, declared_length, bytes_max.min(memory_bytes_max), memory).await;
+    let received = receive_body(body, declared_length, bytes_max.min(memory_bytes_max), format, memory).await;
     if received.is_err() && declared_length.is_some_and(|length| length <= bytes_max as u64) {
         // Read and discard the rest of the rejected body, because most clients read the response only after they have
         // sent the whole body. If the connection closed now, the client would miss the error and could not know whether
@@ -162,6 +183,7 @@ async fn receive_body(
     body: &mut RequestBody,
     declared_length: Option<u64>,
     bytes_max: usize,
+    format: BodyFormat,
     memory: &mut Reservation,
 ) -> Result<Bytes, ApiResponse> {
     let declared_length = usize::try_from(declared_length.unwrap_or(0)).unwrap_or(usize::MAX);
@@ -194,7 +216,7 @@ async fn receive_body(
     } else {
         combined.into()
     };
-    let overhead = estimate_parsing_overhead(&body);
+    let overhead = estimate_parsing_overhead(&body, format);
     reserve_memory(memory, overhead.saturating_add(2 * body.len()))?;
     Ok(body)
 }

@@ -67,7 +67,7 @@ fn reject_in_session(request: &ApiRequest, sql: &SqlRequest) -> HandlerResult {
 pub async fn reject(request: &mut ApiRequest, route_path: &str) -> HandlerResult {
     let error = Error::from(FailureKind::NotOpen);
     if libsql::has_route(route_path) {
-        return Ok(libsql::reject_request(&request.read_body().await?, error));
+        return Ok(libsql::reject_request(&request.read_libsql_body().await?, error));
     }
     // Most clients read the response only after they have sent the whole body.
     ChunkReader::new(request).drain().await;

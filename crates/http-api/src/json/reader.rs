@@ -106,6 +106,35 @@ pub fn count_items(json: &[u8]) -> usize {
     count
 }
 
+/// Like [`count_items`] for a body that [`parse_statements`] reads, but omits the bytes of BLOBs. A parsed byte needs less
+/// memory than its text.
+pub fn count_statement_items(json: &[u8]) -> usize {
+    let mut count = 0;
+    // The statement list is at depth 1. A statement object adds a level, because its parameters are in `params`.
+    let mut depth = 0_usize;
+    let mut parameter_depth = 2;
+    let mut rest = json;
+    while let [byte, tail @ ..] = rest {
+        rest = tail;
+        count += usize::from(matches!(byte, b',' | b'{' | b'['));
+        match byte {
+            b'"' => rest = skip_string(tail),
+            b']' | b'}' => depth = depth.saturating_sub(1),
+            b'[' | b'{' => {
+                if depth == 1 {
+                    parameter_depth = if *byte == b'[' { 2 } else { 3 };
+                } else if depth >= parameter_depth && *byte == b'[' {
+                    let is_in_blob = |byte: &&u8| byte.is_ascii_digit() || byte.is_ascii_whitespace() || **byte == b',';
+                    rest = &tail[tail.iter().take_while(is_in_blob).count()..];
+                }
+                depth += 1;
+            }
+            _ => {}
+        }
+    }
+    count
+}
+
 /// Returns the text after the first unescaped quote, or nothing if there is no such quote.
 fn skip_string(mut text: &[u8]) -> &[u8] {
     while let Some(at) = memchr::memchr2(b'"', b'\\', text) {

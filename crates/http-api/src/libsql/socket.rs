@@ -52,7 +52,7 @@ use crate::libsql::results::HranaError;
 use crate::libsql::stored_sql::{StoredSql, entry_bytes};
 use crate::libsql::stream::{self, HranaStream as Connected};
 use crate::logins::{ConnectionLogins, OpenRequest, Stage, wait_for_stage};
-use crate::request::{DEFAULT_TIMEOUT, Params, estimate_parsing_overhead};
+use crate::request::{BodyFormat, DEFAULT_TIMEOUT, Params, estimate_parsing_overhead};
 use crate::response::ApiResponse;
 
 /// The supported WebSocket subprotocols, in order of preference.
@@ -426,7 +426,7 @@ impl Connection {
             };
             last_request_at = tokio::time::Instant::now();
             has_large_buffer |= text.len() > QUEUED_BYTES_MAX as usize;
-            let overhead = estimate_parsing_overhead(text.as_bytes());
+            let overhead = estimate_parsing_overhead(text.as_bytes(), BodyFormat::Other);
             if overhead > Share::Requests.reservation_max() {
                 tracing::debug!(
                     "closing WebSocket because parsing a message would exceed the memory limit for requests"

@@ -28,7 +28,7 @@ pub(super) type BodyHandler =
 
 /// Reads the body of a request, and passes it to `handler`.
 pub(super) async fn serve_request(request: &mut ApiRequest, service: &Service, handler: BodyHandler) -> HandlerResult {
-    let mut body = request.read_body().await?;
+    let mut body = request.read_libsql_body().await?;
     if let Cow::Owned(replaced) = replace_unpaired_surrogates(&body) {
         body = replaced.into();
     }

@@ -98,6 +98,19 @@ async fn excess_uploads_are_rejected_and_small_writes_continue() {
 }
 
 #[tokio::test]
+async fn byte_array_counts_by_its_size_and_a_parameter_list_by_its_length() {
+    let (server, _temp_dir) = start_with_limit(128, &[]).await;
+    let numbers = json!(vec![255; 1_000_000]);
+    let blob = json!([["INSERT INTO t VALUES(?)", numbers]]).to_string();
+    let response = server.post_text("/db/execute", &blob).await;
+    assert!(response.contains("\"rows_affected\":1"), "{response}");
+
+    let list = json!([{"sql": "SELECT 1", "params": numbers}]).to_string();
+    assert_eq!(server.post("/db/execute", &list).await.status, 413);
+    assert_eq!(server.post("/v2/pipeline", &blob).await.status, 413);
+}
+
+#[tokio::test]
 async fn node_returns_the_largest_value_that_it_can_store() {
     let (server, _temp_dir) = start_with_limit(64, &[]).await;
     let insert = |bytes: usize| format!("INSERT INTO t VALUES(CAST(printf('%.*c', {bytes}, '<') AS BLOB))");

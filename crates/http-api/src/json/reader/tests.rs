@@ -2,7 +2,7 @@
 
 use protocol::request::{Parameter, RowCondition, Statement, Value};
 
-use super::{ParseError, count_items, parse_statements};
+use super::{ParseError, count_items, count_statement_items, parse_statements};
 
 fn parse_valid_body(body: &str) -> Vec<Statement> {
     parse_statements(body.as_bytes()).unwrap_or_else(|error| panic!("{body}: {error}"))
@@ -308,5 +308,30 @@ fn items_inside_strings_are_not_counted() {
         (r#"["ends with \"#, 1),
     ] {
         assert_eq!(count_items(json.as_bytes()), count, "{json}");
+    }
+}
+
+#[test]
+fn only_the_bytes_of_a_blob_are_not_counted() {
+    let count_numbers = |body: &str| {
+        let count = |numbers: &str| count_statement_items(body.replace("NUMBERS", numbers).as_bytes());
+        count("1, 2,\n255") - count("1")
+    };
+    for blob in [
+        r#"[["SQL", [NUMBERS]]]"#,
+        r#"[{"sql": "]]"}, ["SQL", 1, {"a": [NUMBERS]}]]"#,
+        r#"[{"sql": "SQL", "params": [[NUMBERS]]}]"#,
+        r#"[{"sql": "SQL", "params": {"a": [NUMBERS]}}]"#,
+        r#"[{"sql": "SQL", "params": [{"a": [NUMBERS]}]}]"#,
+    ] {
+        assert_eq!(count_numbers(blob), 0, "{blob}");
+    }
+    for parameters in [
+        r#"[["SQL", NUMBERS]]"#,
+        r#"[["[[", [1], NUMBERS]]"#,
+        r#"[["SQL"], {"sql": "SQL", "params": [NUMBERS]}]"#,
+        r#"[{"sql": "SQL", "params": [[], NUMBERS]}]"#,
+    ] {
+        assert_eq!(count_numbers(parameters), 2, "{parameters}");
     }
 }
