@@ -1472,7 +1472,7 @@ paths:
             application/json: { schema: { type: array, items: { type: object } } }
         "400": { $ref: "#/components/responses/HranaError" }
         "401": { $ref: "#/components/responses/Unauthorized" }
-        "413": { $ref: "#/components/responses/Text" }
+        "413": { $ref: "#/components/responses/HranaError" }
         "503": { $ref: "#/components/responses/RetryLater" }
   /console:
     get:
@@ -1526,7 +1526,7 @@ paths:
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
         "412": { $ref: "#/components/responses/StaleKeySince" }
-        "413": { $ref: "#/components/responses/Text" }
+        "413": { $ref: "#/components/responses/HranaError" }
         "422": { $ref: "#/components/responses/HranaError" }
         "502": { $ref: "#/components/responses/HranaError" }
         "503": { $ref: "#/components/responses/RetryLater" }
@@ -1559,7 +1559,7 @@ paths:
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
         "412": { $ref: "#/components/responses/StaleKeySince" }
-        "413": { $ref: "#/components/responses/Text" }
+        "413": { $ref: "#/components/responses/HranaError" }
         "422": { $ref: "#/components/responses/HranaError" }
         "502": { $ref: "#/components/responses/HranaError" }
         "503": { $ref: "#/components/responses/RetryLater" }
@@ -1737,7 +1737,7 @@ components:
       content:
         application/json: { schema: { type: object, required: [error, code] } }
     HranaError:
-      description: The request failed as a whole. With status 400, it is invalid and was not executed. Otherwise its outcome is unknown.
+      description: The request failed as a whole. With status 400 or 413, it is invalid or too large, and was not executed. Otherwise its outcome is unknown.
       content:
         application/json:
           schema: { type: object, required: [error, message, code] }

@@ -36,7 +36,7 @@ use service::{
     AccessDenied, Caller, CallerIdentity, Credentials, NonLeaderPolicy, OnRevocation, Permission, ReadConsistency,
     Service,
 };
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::MissedTickBehavior;
 use tokio_tungstenite::WebSocketStream;
@@ -47,7 +47,7 @@ use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message};
 
 use crate::ApiState;
-use crate::libsql::message::{SocketMessage, SocketRequest, StreamRequest};
+use crate::libsql::message::{MESSAGE_BYTES_MAX, SocketMessage, SocketRequest, StreamRequest};
 use crate::libsql::results::HranaError;
 use crate::libsql::stored_sql::{StoredSql, entry_bytes};
 use crate::libsql::stream::{self, HranaStream as Connected};
@@ -277,7 +277,7 @@ async fn serve_websocket(
     };
     let config = WebSocketConfig::default().read_buffer_size(READ_BUFFER_BYTES);
     let socket = WebSocketStream::from_raw_socket(socket, Role::Server, Some(config)).await;
-    let (mut writer, reader) = socket.split();
+    let (mut writer, mut reader) = socket.split();
     let (responses, receiver) = mpsc::channel(BUFFERED_RESPONSES_MAX);
     let connection = Connection {
         service,
@@ -298,31 +298,82 @@ async fn serve_websocket(
     let serving = async {
         let mut writing = pin!(write_responses(&mut writer, receiver, stall_timeout));
         tokio::select! {
-            () = connection.read_messages(reader) => writing.await,
-            () = &mut writing => {}
+            ending = connection.read_messages(&mut reader) => writing.await.map(|()| ending),
+            written = &mut writing => written.map(|()| Ending::Normal),
         }
     };
     // A draining socket is still served, so that its client receives errors and can authenticate again.
-    tokio::select! {
-        () = serving => return,
-        () = wait_for_stage(logins.as_deref(), Stage::Closed) => {}
+    let ending = tokio::select! {
+        ending = serving => ending,
+        () = wait_for_stage(logins.as_deref(), Stage::Closed) => Ok(Ending::Revoked),
+    };
+    if let (Ok(ending), Ok(socket)) = (ending, writer.reunite(reader)) {
+        let timeout = match ending {
+            Ending::Revoked => REVOKED_CLOSE_TIMEOUT,
+            Ending::Normal | Ending::TooLarge(_) => stall_timeout,
+        };
+        tokio::time::timeout(timeout, close_socket(socket, ending)).await.ok();
     }
-    let close = Message::Close(Some(CloseFrame {
-        code: CloseCode::Policy,
-        reason: "the credentials of this connection were revoked".into(),
-    }));
-    tokio::time::timeout(REVOKED_CLOSE_TIMEOUT, writer.send(close))
-        .await
-        .ok();
 }
 
-/// Sends responses and pings until all streams have ended, the client disconnects, or sending a frame takes longer than
-/// `stall_timeout`.
+/// Why the server closes a WebSocket.
+#[derive(Clone, Copy)]
+enum Ending {
+    /// The client has closed the socket, violated the protocol or timed out.
+    Normal,
+    /// A message was too large. The client receives this reason, which can have at most 123 bytes.
+    TooLarge(&'static str),
+    Revoked,
+}
+
+const MESSAGE_TOO_LARGE: Ending =
+    Ending::TooLarge("the request exceeds the size limit for a WebSocket; send less data per request");
+const OUT_OF_MEMORY: Ending = Ending::TooLarge(
+    "the request needs more memory than this node has left; send less data per request, or give the node more memory",
+);
+
+fn classify_read_error(error: &Error) -> Ending {
+    match error {
+        Error::Capacity(_) => MESSAGE_TOO_LARGE,
+        Error::Io(error) if error.kind() == io::ErrorKind::OutOfMemory => OUT_OF_MEMORY,
+        _ => Ending::Normal,
+    }
+}
+
+/// Sends the Close frame for `ending`.
+async fn close_socket<S: AsyncRead + AsyncWrite + Unpin>(
+    mut socket: WebSocketStream<MeteredSocket<S>>,
+    ending: Ending,
+) -> Result<(), Error> {
+    let make_frame = |code, reason: &'static str| CloseFrame {
+        code,
+        reason: reason.into(),
+    };
+    match ending {
+        Ending::Normal => socket.close(None).await,
+        Ending::Revoked => {
+            let reason = "the credentials of this connection were revoked";
+            socket.close(Some(make_frame(CloseCode::Policy, reason))).await
+        }
+        Ending::TooLarge(reason) => {
+            socket.close(Some(make_frame(CloseCode::Size, reason))).await?;
+            // The client may still be sending. Closing with unread data would reset the connection, and the client would
+            // lose the reason.
+            let mut socket = socket.into_inner().socket;
+            socket.shutdown().await?;
+            tokio::io::copy(&mut socket, &mut tokio::io::sink()).await?;
+            Ok(())
+        }
+    }
+}
+
+/// Sends responses and pings until all streams have ended. Fails if the client disconnects, or if sending a frame takes
+/// longer than `stall_timeout`.
 async fn write_responses(
-    mut writer: impl Sink<Message> + Unpin,
+    mut writer: impl Sink<Message, Error = Error> + Unpin,
     mut responses: mpsc::Receiver<Message>,
     stall_timeout: Duration,
-) {
+) -> Result<(), Error> {
     let mut pings = tokio::time::interval_at(tokio::time::Instant::now() + PING_INTERVAL, PING_INTERVAL);
     pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
@@ -331,17 +382,12 @@ async fn write_responses(
             _ = pings.tick() => Some(Message::Ping(Bytes::new())),
             response = responses.recv() => response,
         };
-        let Some(message) = message else { break };
+        let Some(message) = message else { return Ok(()) };
         for frame in split_into_frames(message) {
-            if !matches!(
-                tokio::time::timeout(stall_timeout, writer.send(frame)).await,
-                Ok(Ok(()))
-            ) {
-                return;
-            }
+            let sent = tokio::time::timeout(stall_timeout, writer.send(frame)).await;
+            sent.map_err(io::Error::from)??;
         }
     }
-    tokio::time::timeout(stall_timeout, writer.close()).await.ok();
 }
 
 /// Splits a large text message into frames.
@@ -397,8 +443,8 @@ struct Connection {
 }
 
 impl Connection {
-    /// Reads messages until the client closes the socket, violates the protocol or times out.
-    async fn read_messages(mut self, mut messages: impl Stream<Item = Result<Message, Error>> + Unpin) {
+    /// Reads messages until the client closes the socket, violates the protocol, times out or sends too much.
+    async fn read_messages(mut self, mut messages: impl Stream<Item = Result<Message, Error>> + Unpin) -> Ending {
         let opened_at = tokio::time::Instant::now();
         let mut last_request_at = opened_at;
         let mut has_large_buffer = false;
@@ -413,25 +459,27 @@ impl Connection {
             } else {
                 SILENCE_TIMEOUT
             };
-            let Ok(Some(Ok(message))) = tokio::time::timeout(timeout, messages.next()).await else {
-                return;
+            let message = match tokio::time::timeout(timeout, messages.next()).await {
+                Ok(Some(Ok(message))) => message,
+                Ok(Some(Err(error))) if is_logged_in => return classify_read_error(&error),
+                _ => return Ending::Normal,
             };
             if is_logged_in {
                 self.meter.bytes.store(0, Ordering::Relaxed);
             }
             let text = match &message {
                 Message::Text(text) => text.as_str(),
-                Message::Close(_) => return,
+                Message::Close(_) => return Ending::Normal,
                 _ => continue,
             };
             last_request_at = tokio::time::Instant::now();
             has_large_buffer |= text.len() > QUEUED_BYTES_MAX as usize;
+            if text.len() > MESSAGE_BYTES_MAX {
+                return MESSAGE_TOO_LARGE;
+            }
             let overhead = estimate_parsing_overhead(text.as_bytes(), BodyFormat::Other);
             if overhead > Share::Requests.reservation_max() {
-                tracing::debug!(
-                    "closing WebSocket because parsing a message would exceed the memory limit for requests"
-                );
-                return;
+                return OUT_OF_MEMORY;
             }
             let response = match SocketMessage::parse(text) {
                 Ok(SocketMessage::Hello(token)) => match self.log_in(token).await {
@@ -439,7 +487,7 @@ impl Connection {
                     Err(rejection) => {
                         let error = HranaError::new("CONNECTIONS_TOO_MANY", rejection.to_string());
                         self.responses.send(hello_error(&error)).await.ok();
-                        return;
+                        return Ending::Normal;
                     }
                 },
                 Ok(SocketMessage::Request(id, request)) => {
@@ -447,13 +495,13 @@ impl Connection {
                 }
                 Err(invalid) => {
                     tracing::debug!(%invalid, "closing WebSocket after a protocol error");
-                    return;
+                    return Ending::Normal;
                 }
             };
             if let Some(response) = response
                 && self.responses.send(response).await.is_err()
             {
-                return;
+                return Ending::Normal;
             }
         }
     }

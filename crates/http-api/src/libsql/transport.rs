@@ -4,8 +4,8 @@ use std::borrow::Cow;
 
 use hyper::StatusCode;
 use net::BoxFuture;
-use service::Service;
 use service::session::{AttemptError, KeyedRequest};
+use service::{ResponseBody, Service};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::HandlerResult;
@@ -28,7 +28,7 @@ pub(super) type BodyHandler =
 
 /// Reads the body of a request, and passes it to `handler`.
 pub(super) async fn serve_request(request: &mut ApiRequest, service: &Service, handler: BodyHandler) -> HandlerResult {
-    let mut body = request.read_libsql_body().await?;
+    let mut body = request.read_libsql_body().await.map_err(convert_rejection)?;
     if let Cow::Owned(replaced) = replace_unpaired_surrogates(&body) {
         body = replaced.into();
     }
@@ -43,6 +43,24 @@ pub(super) async fn serve_request(request: &mut ApiRequest, service: &Service, h
         (handled, _) => handled,
     };
     Ok(handled.unwrap_or_else(failed_attempt_response))
+}
+
+/// Converts the plain-text `rejection` of a body that is too large, or does not fit at the moment, to a libSQL error.
+/// Clients would discard the text because of its content type.
+fn convert_rejection(rejection: ApiResponse) -> ApiResponse {
+    let code = match rejection.status {
+        StatusCode::PAYLOAD_TOO_LARGE => "SQLITE_TOOBIG",
+        StatusCode::SERVICE_UNAVAILABLE => "SQLITE_BUSY",
+        _ => return rejection,
+    };
+    let Payload(ResponseBody::Complete(text)) = &rejection.payload else {
+        return rejection;
+    };
+    let error = HranaError::new(code, String::from_utf8_lossy(text).trim_end());
+    ApiResponse {
+        retry_after_s: rejection.retry_after_s,
+        ..error_response(rejection.status, &error)
+    }
 }
 
 pub(super) fn ok_response(content_type: &'static str, body: impl Into<Payload>) -> ApiResponse {

@@ -1,6 +1,6 @@
 //! Tests that WebSockets are subject to the same limits and permissions as other connections.
 
-use futures_util::StreamExt;
+use futures_util::{SinkExt, StreamExt};
 use launcher::TestServer;
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::Message;
@@ -70,4 +70,30 @@ async fn revoked_token_is_rejected_on_an_open_socket() {
         send_and_receive(&mut socket, &create).await.unwrap()["error"]["code"],
         "AUTH_JWT_INVALID"
     );
+}
+
+#[tokio::test]
+async fn client_learns_why_its_request_was_too_large() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &["-memory-limit", "128MB"]).await;
+    for (message, reason) in [
+        ("a".repeat(15_000_000), "needs more memory"),
+        ("a".repeat(20_000_000), "exceeds the size limit"),
+        (",".repeat(500_000), "needs more memory"),
+    ] {
+        // Like most clients, read only after the whole message has been sent.
+        let mut socket = open_authenticated_stream(&server, None).await;
+        socket.send(Message::text(message.as_str())).await.unwrap();
+        let Some(Ok(Message::Close(Some(close)))) = socket.next().await else {
+            panic!("no reason for {} bytes", message.len());
+        };
+        assert_eq!(u16::from(close.code), 1009);
+        assert!(close.reason.contains(reason), "{close}");
+
+        let response = server.post("/v2/pipeline", &message).await;
+        assert_eq!(response.status, 413);
+        assert_eq!(response.header("content-type"), Some("application/json"));
+        assert_eq!(response.json()["code"], "SQLITE_TOOBIG");
+        assert!(response.json()["message"].as_str().unwrap().contains("request"));
+    }
 }
