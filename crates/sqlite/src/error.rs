@@ -127,6 +127,9 @@ pub enum Error {
     /// another.
     #[error("timed out waiting for a read connection")]
     Busy,
+    /// No fork is available, because the copies of the schema in the open connections have used up their memory.
+    #[error("not enough memory for another copy of the schema")]
+    SchemaMemoryExhausted,
     /// A read transaction (snapshot) stayed open for longer than allowed (invariant D10).
     #[error("database snapshot was open for more than {age_max:?}")]
     SnapshotExpired {
@@ -229,6 +232,7 @@ impl Error {
             | Self::SchemaChangeRejected
             | Self::Io { .. }
             | Self::Busy
+            | Self::SchemaMemoryExhausted
             | Self::SnapshotExpired { .. }
             | Self::Transfer(_)
             | Self::NoSuchTable { .. }
@@ -260,6 +264,7 @@ impl Error {
             | Self::Unrepeatable(_)
             | Self::SchemaChangeRejected
             | Self::Busy
+            | Self::SchemaMemoryExhausted
             | Self::SnapshotExpired { .. }
             | Self::Transfer(_)
             | Self::NoSuchTable { .. }
@@ -310,6 +315,7 @@ impl Error {
             | Self::SchemaChangeRejected
             | Self::Io { .. }
             | Self::Busy
+            | Self::SchemaMemoryExhausted
             | Self::SnapshotExpired { .. }
             | Self::Transfer(_)
             | Self::NoSuchTable { .. }

@@ -175,8 +175,9 @@ impl ForkPool {
     ///
     /// # Errors
     ///
-    /// [`Error::Busy`] if the maximum number of forks is open or there is not enough memory for another. Other errors
-    /// mean that the database could not be opened or read.
+    /// [`Error::Busy`] if the maximum number of forks is open or there is not enough memory for another, and
+    /// [`Error::SchemaMemoryExhausted`] if the size of the schema is the reason. Other errors mean that the database
+    /// could not be opened or read.
     pub fn open(&self, options: &ForkOptions) -> Result<Fork, Error> {
         self.open_with(options, None)
     }
@@ -214,9 +215,13 @@ impl ForkPool {
         // `begin_transaction` succeeds even if a virtual table runs out of memory while connecting, so check separately
         // whether the memory limit was hit.
         connection.cached_connection.reserve_retained_memory(&memory_scope);
-        if accounting::take_memory_error().is_some() || is_full && connection.cached_connection.is_large() {
+        if accounting::take_memory_error().is_some() {
             connection.roll_back(&snapshot);
             return Err(Error::Busy);
+        }
+        if is_full && connection.cached_connection.is_large() {
+            connection.roll_back(&snapshot);
+            return Err(Error::SchemaMemoryExhausted);
         }
         if let Some(reader) = &*snapshot.reader.lock() {
             reader.reserve_retained_memory(&memory_scope);

@@ -537,3 +537,80 @@ async fn only_dedicated_threads_have_a_lower_priority() {
     assert!(workers.peek().is_some(), "{threads:?}");
     assert!(workers.all(|(_, niceness)| *niceness == normal_niceness), "{threads:?}");
 }
+
+/// Loads `count` tables, each with three indexes and 30 rows.
+async fn load_application_tables(server: &TestServer, count: usize) {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let connection = rusqlite::Connection::open(file.path()).unwrap();
+    connection.execute_batch("PRAGMA page_size=1024; BEGIN").unwrap();
+    for number in 0..count {
+        let sql = format!(
+            "CREATE TABLE t{number}(id INTEGER PRIMARY KEY, uid TEXT NOT NULL UNIQUE, owner INTEGER REFERENCES t0,
+                name TEXT, state TEXT DEFAULT 'new', amount REAL, body TEXT, created TEXT, updated TEXT);
+            CREATE INDEX t{number}_owner ON t{number}(owner);
+            CREATE INDEX t{number}_state ON t{number}(state, created);
+            WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 30)
+            INSERT INTO t{number}(uid, owner, created) SELECT printf('%032x', n), n, datetime(n, 'unixepoch') FROM c"
+        );
+        connection.execute_batch(&sql).unwrap();
+    }
+    connection.execute_batch("COMMIT").unwrap();
+    let bytes = std::fs::read(file.path()).unwrap();
+    let (status, response) = server.post_bytes("/db/load", bytes.into()).await;
+    assert_eq!(status, 200, "{response}");
+}
+
+#[tokio::test]
+async fn reads_wait_for_a_connection_if_the_schema_is_large() {
+    let (server, _temp_dir) = start_with_limit(128, &[]).await;
+    load_application_tables(&server, 1000).await;
+    let numbers = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 20000)";
+    let query = json!([format!("{numbers} SELECT count(*), (SELECT count(*) FROM t0) FROM c")]).to_string();
+    let run_client = async || {
+        for _ in 0..4 {
+            let response = server.post_text("/db/query", &query).await;
+            assert!(response.contains("[[20000,30]]"), "{response}");
+        }
+    };
+    join_all((0..16).map(|_| run_client())).await;
+}
+
+/// Opens transactions until the node rejects one, and then rolls them back. Returns their number and the error.
+async fn exhaust_transactions(server: &TestServer) -> (usize, String) {
+    let mut batons = Vec::new();
+    let error = loop {
+        let response = run_pipeline(server, ["BEGIN", "SELECT count(*) FROM t1"].map(make_execute).to_vec()).await;
+        batons.push(response["baton"].clone());
+        if response.to_string().contains("\"error\"") {
+            break response.to_string();
+        }
+    };
+    for baton in &batons {
+        let close = json!({"baton": baton, "requests": [{"type": "close"}]});
+        assert_eq!(server.post("/v2/pipeline", &close.to_string()).await.status, 200);
+    }
+    (batons.len() - 1, error)
+}
+
+#[tokio::test]
+async fn statistics_leave_room_for_the_transactions_of_an_application() {
+    let (server, _temp_dir) = start_with_limit(256, &[]).await;
+    load_application_tables(&server, 160).await;
+    execute_ok(&server, "ANALYZE").await;
+    let (count, error) = exhaust_transactions(&server).await;
+    assert_eq!(count, 75, "{error}");
+}
+
+#[tokio::test]
+async fn transaction_that_a_large_schema_prevents_is_rejected_with_a_remedy() {
+    let (server, _temp_dir) = start_with_limit(256, &[]).await;
+    load_application_tables(&server, 250).await;
+    execute_ok(&server, "ANALYZE").await;
+    let (count, error) = exhaust_transactions(&server).await;
+    assert!(error.contains("large schema"), "{count}: {error}");
+    assert!(error.contains("DELETE FROM sqlite_stat4"), "{error}");
+
+    execute_ok(&server, "DELETE FROM sqlite_stat4").await;
+    let (count, error) = exhaust_transactions(&server).await;
+    assert_eq!(count, 75, "{error}");
+}

@@ -22,7 +22,7 @@
 
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex, RwLock};
 use protocol::request;
@@ -44,6 +44,9 @@ use crate::storage::generations::Generation;
 
 #[cfg(test)]
 mod tests;
+
+/// The number of readers that may be open even if their schemas exceed the memory for caches.
+const READERS_MIN: usize = 2;
 
 /// Limits on the number of readers and the duration of their queries.
 #[derive(Clone, Copy, Debug)]
@@ -92,6 +95,14 @@ struct GenerationPool {
     reader_available: Condvar,
 }
 
+/// Whether a query may add a reader to those that are in use.
+#[derive(Clone, Copy)]
+enum Growth {
+    Allowed,
+    /// The query waits until a reader is idle, or none is open.
+    Denied,
+}
+
 #[derive(Default)]
 struct PoolState {
     idle: Vec<Reader>,
@@ -102,6 +113,8 @@ struct PoolState {
     needs_inline_reader: bool,
     /// Number of idle and leased readers, excluding readers for inline queries.
     open: usize,
+    /// Whether the schema of the most recently opened reader was large enough for memory to limit the number of readers.
+    has_large_schema: bool,
     /// Set once this pool has been replaced.
     is_retired: bool,
 }
@@ -144,12 +157,12 @@ impl ReaderPool {
         }
     }
 
-    /// Checks out a reader. If all readers are in use, blocks for at most `wait` or [`ReaderPoolOptions::wait_max`],
-    /// whichever is shorter.
+    /// Checks out a reader. If all readers are in use, and the connection limit or the memory allows no other, blocks for
+    /// at most `wait` or [`ReaderPoolOptions::wait_max`], whichever is shorter.
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Busy`] on timeout or if there is not enough memory for another reader, and [`Error::Sqlite`] if
+    /// Returns [`Error::Busy`] on timeout or if there is not enough memory for even one reader, and [`Error::Sqlite`] if
     /// a connection cannot be opened.
     pub fn check_out(&self, wait: Duration) -> Result<ReaderLease, Error> {
         self.check_out_for_tables(None, wait)
@@ -157,24 +170,26 @@ impl ReaderPool {
 
     /// Like [`Self::check_out`], for a query whose [`QueryOptions::tables`] are `tables`.
     pub fn check_out_for_tables(&self, tables: Option<&[String]>, wait: Duration) -> Result<ReaderLease, Error> {
+        let deadline = Instant::now() + wait.min(self.options.wait_max);
+        match self.take_or_open_reader(tables, deadline, Growth::Allowed) {
+            // Concurrent queries have used up the memory while this query was opening a reader.
+            Err(Error::Busy) => self.take_or_open_reader(tables, deadline, Growth::Denied),
+            result => result,
+        }
+    }
+
+    fn take_or_open_reader(
+        &self,
+        tables: Option<&[String]>,
+        deadline: Instant,
+        growth: Growth,
+    ) -> Result<ReaderLease, Error> {
         let pool = self.current_pool();
-        if let Some(reader) = pool.take_idle(tables, wait.min(self.options.wait_max))? {
-            return Ok(ReaderLease::new(reader, pool));
-        }
-        // Each connection keeps its own parsed copy of the schema, so with a very large schema, the memory budget for
-        // caches limits the number of readers.
-        let is_full = accounting::are_caches_full() && pool.state.lock().open > 1;
-        match self.open_reader(&pool) {
-            Ok(reader) if is_full && reader.cached_connection.is_large() => {
-                pool.release_slot();
-                Err(Error::Busy)
-            }
-            Ok(reader) => Ok(ReaderLease::new(reader, pool)),
-            Err(error) => {
-                pool.release_slot();
-                Err(error)
-            }
-        }
+        let reader = match pool.take_idle(tables, deadline, growth)? {
+            Some(reader) => reader,
+            None => self.open_reader(&pool).inspect_err(|_| pool.release_slot())?,
+        };
+        Ok(ReaderLease::new(reader, pool))
     }
 
     /// Runs `statements` on the current thread if they are all known to be short. If this returns `false`, the caller
@@ -327,8 +342,14 @@ impl ReaderPool {
         let reader = open::open_reader(&pool.generation.database(), &self.database)
             .and_then(|connection| Reader::new(connection, Arc::clone(&self.clock), self.options.read_age_max, shared))
             .map_err(accounting::busy_if_out_of_memory)?;
+        let were_caches_full = accounting::are_caches_full();
         reader.cached_connection.reserve_retained_memory(&memory_scope);
-        Ok(reader)
+        let mut state = pool.state.lock();
+        state.has_large_schema = reader.cached_connection.is_large();
+        // `open` includes this reader.
+        let is_excess = were_caches_full && state.has_large_schema && state.open > READERS_MIN;
+        drop(state);
+        if is_excess { Err(Error::Busy) } else { Ok(reader) }
     }
 }
 
@@ -353,15 +374,18 @@ impl GenerationPool {
         })
     }
 
-    /// Takes the most recently used idle reader whose restriction is `tables`, waiting for up to `wait` if the connection
-    /// limit has been reached. `Ok(None)` means that the caller should open a new reader, which has already been counted
+    /// Takes the most recently used idle reader whose restriction is `tables`, waiting until `deadline` if there is no
+    /// room for another. `Ok(None)` means that the caller should open a new reader, which has already been counted
     /// toward the limit.
-    fn take_idle(&self, tables: Option<&[String]>, wait: Duration) -> Result<Option<Reader>, Error> {
-        let is_full = |state: &mut PoolState| state.idle.is_empty() && !self.has_room(state);
+    fn take_idle(&self, tables: Option<&[String]>, deadline: Instant, growth: Growth) -> Result<Option<Reader>, Error> {
+        let is_full = |state: &mut PoolState| match growth {
+            Growth::Allowed => state.idle.is_empty() && !self.has_room(state),
+            Growth::Denied => state.idle.is_empty() && state.open > 0,
+        };
         let mut state = self.state.lock();
         if self
             .reader_available
-            .wait_while_for(&mut state, is_full, wait)
+            .wait_while_until(&mut state, is_full, deadline)
             .timed_out()
         {
             return Err(Error::Busy);
@@ -385,9 +409,11 @@ impl GenerationPool {
         Ok(None)
     }
 
-    /// Returns whether the connection limit allows another reader.
+    /// Returns whether the connection limit and the memory allow another reader. Each connection keeps its own parsed
+    /// copy of the schema.
     fn has_room(&self, state: &PoolState) -> bool {
-        self.options.connections_max == 0 || state.open < self.options.connections_max
+        let is_out_of_memory = state.has_large_schema && state.open >= READERS_MIN && accounting::are_caches_full();
+        !is_out_of_memory && (self.options.connections_max == 0 || state.open < self.options.connections_max)
     }
 
     /// Takes a reader for an inline query, or requests one for later queries. The pool ends up with about as many of
@@ -463,7 +489,8 @@ impl GenerationPool {
     /// Stops counting a reader toward the connection limit, e.g. after it was closed or could not be opened.
     fn release_slot(&self) {
         self.state.lock().open -= 1;
-        self.reader_available.notify_one();
+        // Not every waiting query may open a reader; see `Growth`.
+        self.reader_available.notify_all();
     }
 
     /// Closes the idle readers of a pool that has been replaced. Leased readers are closed when they are returned.

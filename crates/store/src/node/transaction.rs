@@ -382,6 +382,11 @@ impl Transactions {
             sqlite::Error::Busy => {
                 Error::Overloaded("too many open transactions or not enough memory; try again later")
             }
+            sqlite::Error::SchemaMemoryExhausted => Error::Overloaded(
+                "not enough memory for another transaction, because each keeps a copy of this large schema and its \
+                 statistics; try again later, give the node more memory, or run DELETE FROM sqlite_stat4, which can \
+                 worsen query plans",
+            ),
             error => error.into(),
         })
     }
