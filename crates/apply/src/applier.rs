@@ -274,6 +274,11 @@ impl Applier {
         self.checkpoints.budget = budget;
     }
 
+    /// Makes [`Self::advance_checkpoint`] restart the WAL regardless of its size, without delaying or canceling reads.
+    pub fn request_wal_restart(&mut self) {
+        self.checkpoints.request_restart();
+    }
+
     /// Treats a large WAL as if it had reached its hard limit, because a write needs its disk space. Returns whether the
     /// write should wait while [`Self::advance_checkpoint`] releases that space.
     pub fn reclaim_wal(&mut self) -> bool {

@@ -108,7 +108,7 @@ struct WalCycle {
     /// Whether a write would be rejected without the disk space of the WAL.
     is_space_needed: bool,
     /// Whether the WAL should restart regardless of its size. It contains a corrupt frame, or a VACUUM, after which the
-    /// database file shrinks only in a checkpoint.
+    /// database file shrinks only in a checkpoint, or it keeps a sole voter from purging its log.
     is_urgent: bool,
 }
 
@@ -190,6 +190,12 @@ impl Checkpoints {
         self.observe_wal(position);
         self.cycle.is_urgent = true;
         self.cycle.retry_at_frames = 0;
+    }
+
+    /// See [`crate::Applier::request_wal_restart`]. The backoff stays in effect, because the request is repeated for as
+    /// long as a reader prevents the restart.
+    pub(crate) fn request_restart(&mut self) {
+        self.cycle.is_urgent = true;
     }
 
     /// See [`crate::Applier::reclaim_wal`].

@@ -59,6 +59,8 @@ pub struct Config {
     /// Upper limit on the log bytes that a voter retains for a member that is behind or offline. It retains no more than
     /// the size of the database. With zero, only `snapshot_entries` determines the number of trailing entries.
     pub catch_up_bytes_max: u64,
+    /// A sole voter restarts its WAL early if more log bytes than this cannot be purged until that restart.
+    pub wal_held_log_bytes_max: u64,
     /// Approximate number of log bytes to retain after a snapshot, in case the log archive falls behind.
     pub retained_log_bytes: u64,
     /// WAL size in bytes that triggers a checkpoint. The default is 4 MiB. Zero selects the applier's built-in
@@ -142,6 +144,7 @@ impl Config {
             transactions: TransactionLimits::default(),
             snapshot_entries: 8192,
             catch_up_bytes_max: 256 * 1024 * 1024,
+            wal_held_log_bytes_max: 64 * 1024 * 1024,
             retained_log_bytes: 0,
             snapshot_wal_bytes: 4 * 1024 * 1024,
             apply_timeout: Duration::from_secs(10),

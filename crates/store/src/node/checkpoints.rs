@@ -109,6 +109,12 @@ impl Checkpoints {
         self.run_or_stop(advance).await;
     }
 
+    /// See [`Applier::request_wal_restart`].
+    pub(super) async fn request_restart(&self) {
+        // The next step of the checkpoint reports an apply thread that has stopped.
+        self.executor.run(Applier::request_wal_restart).await.ok();
+    }
+
     /// Copies the whole WAL into the database file, if pending commits and readers allow that.
     pub(super) async fn complete(&self) {
         if self.may_complete() {

@@ -234,6 +234,15 @@ impl Snapshots {
         self.state.applier.index_before_wal_restart().max(verified).max(purged)
     }
 
+    /// Returns whether [`Self::purge_limit`] holds back so much of the log that the WAL should restart early. Checkpoints
+    /// count only WAL frames, but e.g. an upsert of 2 MB of unchanged rows adds only one frame.
+    pub(super) fn needs_wal_restart(&self) -> bool {
+        let held_indexes = self.purge_limit().saturating_add(1)..=self.compaction.outgoing.purgeable_through();
+        let segments = self.log.usage().full_segments.into_iter();
+        let held = segments.filter(|segment| held_indexes.contains(&segment.last_index));
+        held.map(|segment| segment.bytes).sum::<u64>() > self.config.wal_held_log_bytes_max
+    }
+
     /// Starts to purge the log through `index`, retaining no trailing entries. Aborts the database transfers that need
     /// them.
     pub(super) async fn purge_through(&self, index: u64) -> Result<(), Error> {

@@ -216,6 +216,58 @@ async fn routine_purge_waits_for_the_restart_that_follows_a_checkpoint() {
     wait_for("the purge", || (node.status().purged > 0).then_some(())).await;
 }
 
+/// Starts a node for which 50 readings are a long log, but too few pages for a checkpoint.
+async fn start_node_with_short_log() -> (Cluster, Node) {
+    start_node_with(|config| config.wal_held_log_bytes_max = 256 * KIB).await
+}
+
+/// Adds 50 readings, and lets the node become idle.
+async fn lengthen_log(node: &Node) {
+    for _ in 0..50 {
+        insert_reading(node).await.unwrap();
+    }
+    sleep(5 * SECOND).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn wal_restarts_when_it_holds_back_much_of_the_log() {
+    let (mut cluster, node) = start_node_with_short_log().await;
+    for _ in 0..3 {
+        let index = node.status().applied.index;
+        lengthen_log(&node).await;
+        assert!(node.status().purged > index, "{index}");
+    }
+
+    // The log still has every entry since the last restart.
+    insert_corrupt_reading(&cluster, &node).await;
+    insert_small_readings(&node).await;
+    sleep(5 * SECOND).await;
+    drop(node);
+    let node = restart_after_crash(&mut cluster, Vec::new()).await;
+    assert_has_every_write(&node, 181).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn wal_of_a_long_log_restarts_after_its_reader_has_finished() {
+    let (cluster, node) = start_node_with_short_log().await;
+    let reader = open_reader(&cluster);
+    lengthen_log(&node).await;
+    assert_eq!(node.status().purged, 0);
+
+    drop(reader);
+    wait_for("the purge", || (node.status().purged > 0).then_some(())).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_log_is_kept_if_the_wal_has_a_corrupt_frame() {
+    let (cluster, node) = start_node_with_short_log().await;
+    cluster.network.expects_corruption.store(true, Ordering::Relaxed);
+    flip_text(&wal_path(cluster.dirs[0].path()), PRICE);
+    lengthen_log(&node).await;
+    assert_eq!(node.status().purged, 0);
+    assert_restart_repairs(cluster, node, 50).await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn startup_remembers_a_restart_of_the_wal_but_not_a_checkpoint() {
     for has_reader in [false, true] {

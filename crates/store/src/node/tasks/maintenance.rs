@@ -281,6 +281,9 @@ impl Compaction {
             // transaction.
             return;
         }
+        if self.snapshots.needs_wal_restart() {
+            self.checkpoints.request_restart().await;
+        }
         self.checkpoints.finish().await;
         if can_snapshot
             && self.snapshots.is_due()
