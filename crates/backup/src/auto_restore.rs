@@ -171,6 +171,10 @@ impl Restore {
             }
             return Ok(None);
         }
+        // A share that is not mounted lists as empty, which would hide its backups from the restore.
+        if let Some(own) = &config.own_repository {
+            own.destination.check_writable()?;
+        }
         match download_database(config, node).await {
             Ok(fetched) => Ok(Some(Self {
                 config: config.clone(),

@@ -37,7 +37,7 @@ async fn check_access(repository: &Repository) -> Result<String, Error> {
     let destination = &repository.destination;
     let location = destination.describe();
     if destination.directory().is_some() {
-        // Reading the configuration has already checked that the directory is writable.
+        destination.check_writable()?;
         return Ok(format!("backups can be written to {location}"));
     }
     let name = format!("{}.check-{}", destination.name, now_us());

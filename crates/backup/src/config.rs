@@ -20,7 +20,6 @@ use crate::names::parse_stamped_name;
 use crate::repository::Repository;
 use crate::retention::Retention;
 use crate::storage::Destination;
-use crate::storage::directory::Directory;
 use crate::storage::encryption::EncryptionKey;
 use crate::target::Selector;
 
@@ -116,8 +115,7 @@ pub(crate) enum OnExistingHead {
 }
 
 impl AutoBackup {
-    /// Reads an `-auto-backup` file. If the destination is a local directory, checks that it is writable. If it is a
-    /// bucket, does not contact it.
+    /// Reads an `-auto-backup` file. Does not access the directory or the bucket.
     pub fn read(path: &Path) -> Result<Self, Error> {
         read_and_log_warnings(path, Self::from_fields)
     }
@@ -136,7 +134,6 @@ impl AutoBackup {
         if retention.last == Some(0) {
             return Err("`keep_last` must be at least 1".to_owned());
         }
-        destination.directory().map(Directory::check_writable).transpose()?;
         let is_vacuumed = fields.flag("vacuum")?;
         if is_vacuumed && archive_delay.is_some() {
             warn!("ignoring `vacuum` because `continuous` is set; vacuuming can change the rowids that the log uses");
@@ -151,6 +148,11 @@ impl AutoBackup {
             limits: SchedulerLimits::default(),
             repository: Arc::new(Repository::new(destination)),
         })
+    }
+
+    /// Creates the backup directory if necessary, and fails unless it is writable. Does not contact a bucket.
+    pub fn check_writable(&self) -> Result<(), Error> {
+        self.repository.destination.check_writable()
     }
 
     /// Returns how many bytes of Raft log a node must retain for the log archive, or 0 if archiving is disabled.

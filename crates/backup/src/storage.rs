@@ -113,6 +113,11 @@ impl Destination {
         }
     }
 
+    /// Fails if the destination is a local directory that cannot be created or written to.
+    pub fn check_writable(&self) -> Result<(), Error> {
+        self.directory().map_or(Ok(()), Directory::check_writable)
+    }
+
     /// Describes the backup's location for messages, as a path or a URL.
     pub fn describe(&self) -> String {
         self.describe_object(&self.name)

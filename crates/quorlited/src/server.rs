@@ -165,6 +165,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let transport = build_transport(&config, secrets.clone(), cluster_id).with_tls(listeners.connector);
     let environment = build_environment(&config, transport.clone(), &random, &crash_guard, metrics)?;
     let node = open_store(&config, &backup_configs, environment, &mut signals).await?;
+    backup_configs.check_directory(&node)?;
     let client = PeerClient::with_access(transport.clone(), node.metrics(), Arc::clone(&access));
     let service = Service::new(ingress, node.clone(), Arc::new(client.clone()), random.next());
     let backend = build_backend(service.clone(), &backup_configs, &join_method);
@@ -979,6 +980,15 @@ impl BackupConfigs {
         let restore = config.auto_restore.as_deref().map(AutoRestore::read).transpose()?;
         let restore = restore.map(|restore| restore.with_auto_backup(backup.as_ref()));
         Ok(Self { backup, restore })
+    }
+
+    /// Fails if `node` is new and cannot write to its backup directory. Any other node starts during an outage of that
+    /// directory, and the leader reports `backup_failing`.
+    fn check_directory(&self, node: &Node) -> Result<(), backup::Error> {
+        match &self.backup {
+            Some(backup) if !node.membership().is_initialized() => backup.check_writable(),
+            _ => Ok(()),
+        }
     }
 
     /// Downloads the `-auto-restore` backup, if there is one to restore. The node then rejects writes until the restore

@@ -1,6 +1,6 @@
 //! What the two halves of the scheduler share during one term: the catalog, and the timeline to which they write.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -13,6 +13,7 @@ use store::node::backup::Revision;
 use store::problems::{Finding, ProblemKind, Reporter, Watchdog};
 use tokio::sync::{self, MutexGuard, Notify, watch};
 use tokio::time::Instant;
+use tracing::warn;
 
 use crate::catalog::{Catalog, CorruptObjects, DatabasePosition};
 use crate::config::AutoBackup;
@@ -58,6 +59,8 @@ pub(super) struct View {
     pub version: u64,
     /// The newest revision that either half of the scheduler has seen.
     revision: Option<Revision>,
+    /// The backups in the last listing, without the uploads since then.
+    listed_backups: BTreeSet<Backup>,
     /// Whether this session has stored the marker, which may have been lost.
     has_marker: bool,
     /// Whether anything has been uploaded since the last check for other histories.
@@ -210,6 +213,14 @@ impl<'s> Session<'s> {
             view.catalog = Catalog::default();
             view.catalog = self.repository().read_catalog(&CorruptObjects::new()).await?;
             view.read_at = Some(Instant::now());
+            if !view.listed_backups.is_empty() && view.listed_backups.is_disjoint(&view.catalog.backups) {
+                warn!(
+                    destination = view.catalog.location,
+                    "found none of the earlier backups; check that the backup disk is mounted, and that nothing else \
+                     deletes backups"
+                );
+            }
+            view.listed_backups = view.catalog.backups.clone();
             view.has_uploaded = false;
             view.version += 1;
         }
@@ -229,14 +240,24 @@ impl<'s> Session<'s> {
             if !is_relevant || view.catalog.records.contains_key(&record.name()) {
                 continue;
             }
-            if !view.has_marker {
-                self.repository().put_marker().await?;
-                view.has_marker = true;
+            let stored = self.store_record(view, record).await;
+            // A disk that is not mounted lists as empty. Once it is back, that catalog would hide where the archive ends.
+            if stored.is_err() && view.catalog.records.is_empty() {
+                view.read_at = None;
             }
-            self.repository().put_record(&record).await?;
-            view.catalog.add_record(record);
-            view.version += 1;
+            stored?;
         }
+        Ok(())
+    }
+
+    async fn store_record(&self, view: &mut View, record: Record) -> Result<(), Error> {
+        if !view.has_marker {
+            self.repository().put_marker().await?;
+            view.has_marker = true;
+        }
+        self.repository().put_record(&record).await?;
+        view.catalog.add_record(record);
+        view.version += 1;
         Ok(())
     }
 

@@ -60,9 +60,9 @@ impl Directory {
     }
 
     /// Creates the directory if necessary, and checks that it is writable.
-    pub fn check_writable(&self) -> ConfigResult<()> {
-        let probed = self.create_temp_file(&self.dir).map(drop);
-        probed.map_err(|error| format!("`dir`: could not write to {}: {error}", self.dir.display()))
+    pub fn check_writable(&self) -> Result<(), Error> {
+        let what = format!("write to the backup directory {}", self.dir.display());
+        self.create_temp_file(&self.dir).map(drop).map_err(Error::file(what))
     }
 
     /// Creates the directory `target_dir`, and a temporary file that only its owner can access. The file is deleted on

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use hyper::Method;
-use launcher::TestServer;
+use launcher::{Addresses, TestServer};
 use test_wait::{Wait, wait_until};
 
 use crate::support::cluster::TestCluster;
@@ -492,4 +492,88 @@ async fn losing_all_disks_under_load_loses_only_unarchived_writes() {
     assert!(count_encrypted_files(&temp_dir.path().join("bucket")) > 2);
 
     assert_auto_restores(&config, &content).await;
+}
+
+/// Makes the directory of [`write_archive_config`] behave like an empty mount point that not even root can write to.
+fn unmount_backups(temp_dir: &tempfile::TempDir) {
+    let dir = temp_dir.path().join("bucket");
+    std::fs::rename(&dir, temp_dir.path().join("disk")).unwrap();
+    std::os::unix::fs::symlink("mounted", dir).unwrap();
+}
+
+fn mount_backups(temp_dir: &tempfile::TempDir) {
+    std::fs::rename(temp_dir.path().join("disk"), temp_dir.path().join("mounted")).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn node_starts_without_its_backup_disk_and_the_archive_resumes_without_a_gap() {
+    let (temp_dir, dir) = temp_data_dir();
+    let config = write_archive_config(&temp_dir, "");
+    let config = config.to_str().unwrap();
+    let args = ["-auto-backup", config, "-auto-restore", config];
+    let node = TestServer::start(&dir, &args[..2]).await;
+    node.post_text("/db/execute", INSERT).await;
+    wait_until_archived(&node).await;
+    // Without the start of its log, the node can continue the archive only where it ends.
+    node.post("/snapshot?trailing_logs=1", "").await;
+    node.wait_for("/status?key=store.raft.purged_index", |purged| purged.body != "0")
+        .await;
+    node.stop().await;
+
+    unmount_backups(&temp_dir);
+    let node = TestServer::start(&dir, &args).await;
+    node.post_text("/db/execute", INSERT).await;
+    node.wait_for("/quorlite/problems", |problems| {
+        problems.body.contains("backup_failing")
+    })
+    .await;
+    mount_backups(&temp_dir);
+    node.post_text("/db/execute", INSERT).await;
+    wait_until_archived(&node).await;
+    let found = node.get("/quorlite/archive?contains=insert").await.json();
+    assert_eq!(found["gaps"], serde_json::json!([]), "{found}");
+    assert_eq!(found["entries"].as_array().map(Vec::len), Some(3), "{found}");
+    let manifests = std::fs::read_dir(temp_dir.path().join("bucket/main.sqlite.archive/backups"));
+    assert_eq!(manifests.unwrap().count(), 1, "{}", node.log());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_check_and_a_node_without_data_need_a_writable_directory() {
+    let (temp_dir, dir) = temp_data_dir();
+    let config = write_archive_config(&temp_dir, r#""continue_on_failure": true,"#);
+    let config = config.to_str().unwrap();
+    let unused = temp_dir.path().join("unused");
+    TestServer::start(&unused, &["-auto-backup", config]).await.stop().await;
+    unmount_backups(&temp_dir);
+    let args = ["-auto-backup", config, "-auto-restore", config];
+    for (dir, args) in [(&dir, &args[..2]), (&dir, &args), (&unused, &args)] {
+        let mut node = TestServer::spawn(dir, &Addresses::free(), args);
+        assert_eq!(node.wait_for_exit().await.code(), Some(1));
+        assert!(node.log().contains("could not write to"), "{}", node.log());
+    }
+    write_archive_config(&temp_dir, "");
+    let (code, _, error) = run_quorlited(&["backup", "check", config]);
+    assert!(code == Some(1) && error.contains("could not write to"), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leader_warns_when_all_of_its_backups_have_disappeared() {
+    const WARNING: &str = "found none of the earlier backups";
+    let (temp_dir, dir) = temp_data_dir();
+    let config = write_archive_config(&temp_dir, r#""keep_last": 1,"#);
+    let node = TestServer::start(&dir, &["-auto-backup", config.to_str().unwrap()]).await;
+    for _ in 0..3 {
+        node.post_text("/db/execute", INSERT).await;
+        node.post("/quorlite/backups", "").await;
+    }
+    wait_until_archived(&node).await;
+    assert!(!node.log().contains(WARNING), "{}", node.log());
+
+    // The node creates the directory again, as it would below a mount point.
+    std::fs::rename(temp_dir.path().join("bucket"), temp_dir.path().join("disk")).unwrap();
+    for _ in 0..2 {
+        node.post("/quorlite/backups", "").await;
+    }
+    node.wait_for_log(WARNING).await;
+    assert_eq!(node.log().matches(WARNING).count(), 1, "{}", node.log());
 }

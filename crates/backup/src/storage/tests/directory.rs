@@ -113,6 +113,7 @@ fn invalid_directory_config_is_rejected() {
             .unwrap()
             .check_writable()
             .unwrap_err()
-            .contains("`dir`: could not write to")
+            .to_string()
+            .contains("could not write to the backup directory")
     );
 }
