@@ -30,6 +30,7 @@ use service::{
     authorize,
 };
 use sqlite::QueryCancelToken;
+use store::Node;
 use store::events::{Event, EventKind};
 use store::history::RestoreRecord;
 use store::node::ReadRequest;
@@ -53,7 +54,7 @@ use crate::operations::scratch::{RebuildPurpose, ScratchSpace};
 use crate::planner::{self, Plan, Planner};
 use crate::reports::{Detail, Progress, RestoreRequest, SearchRequest};
 use crate::repository::{CHANGES_UNKNOWN_WARNING, Settings};
-use crate::search::search;
+use crate::search::{find_trailing_gap, search};
 use crate::status::{BackupStatus, CompletedBackup};
 use crate::target::{Selector, Target};
 use crate::timestamp::{format_seconds, now_us};
@@ -212,18 +213,13 @@ impl Backups {
             revision.lineage = node.backups().fetch_revision().await?.lineage;
             reader.reload().await?;
         }
-        while self.is_archiving()
-            && Instant::now() < deadline
-            && let Some(revision) = &mut reader.database
-        {
+        while self.is_archiving() && Instant::now() < deadline && reader.database.is_some() {
             let archive = self.status.current_state().and_then(|state| state.archive);
             if has_latest_write(&reader.catalog) || archive.is_some_and(|archive| archive.error.is_some()) {
                 break;
             }
             tokio::time::sleep(ARCHIVE_POLL_INTERVAL).await;
-            // The leader may have begun a timeline in the meantime.
-            revision.lineage = node.backups().fetch_revision().await?.lineage;
-            reader.reload().await?;
+            refresh_reader(node, &mut reader).await?;
         }
         Ok(reader)
     }
@@ -345,7 +341,11 @@ impl Backups {
             return Err(reject(ARCHIVING_OFF_MESSAGE));
         }
         let _guard = self.search_lock.lock().await;
-        let reader = self.open(caller, &request.to_end_state(), Selector::Own).await?;
+        let deadline = Instant::now() + ARCHIVE_WAIT_MAX;
+        let mut reader = self.open(caller, &request.to_end_state(), Selector::Own).await?;
+        if self.is_archiving() {
+            wait_for_segments(self.service.node(), &self.status, &mut reader, deadline).await?;
+        }
         Ok(search(reader, request, progress).await?)
     }
 
@@ -760,6 +760,35 @@ impl Backups {
         }
         Ok(guard)
     }
+}
+
+/// Reads the catalog again, and the lineage too, because the leader may have begun a timeline in the meantime.
+async fn refresh_reader(node: &Node, reader: &mut Reader<'_>) -> Result<(), Error> {
+    if let Some(revision) = &mut reader.database {
+        revision.lineage = node.backups().fetch_revision().await?.lineage;
+    }
+    Ok(reader.reload().await?)
+}
+
+/// Waits until the log archive has reached the newest backup. A restore can use that backup, but a search cannot.
+async fn wait_for_segments(
+    node: &Node,
+    status: &BackupStatus,
+    reader: &mut Reader<'_>,
+    deadline: Instant,
+) -> Result<(), Error> {
+    while Instant::now() < deadline
+        && let Some(index) = find_trailing_gap(&reader.catalog)
+    {
+        tokio::time::sleep(ARCHIVE_POLL_INTERVAL).await;
+        // Read the status first. If the leader has passed the gap and the catalog still has it, it is permanent.
+        let archive = status.current_state().and_then(|state| state.archive);
+        refresh_reader(node, reader).await?;
+        if archive.is_some_and(|archive| archive.error.is_some() || archive.index >= index) {
+            break;
+        }
+    }
+    Ok(())
 }
 
 /// Returns whether all writes of the running node's database are stored.

@@ -13,9 +13,10 @@ use common::responses::task::Stage;
 use futures_util::TryStreamExt;
 use store::node::archive::ArchiveSegment;
 
-use crate::catalog::Run;
+use crate::catalog::{Catalog, Run};
 use crate::error::{Error, RejectionReason};
 use crate::executor::Reader;
+use crate::log::Access;
 use crate::planner::{self, Planner};
 use crate::reports::{Progress, SearchRequest};
 use crate::target::Target;
@@ -208,6 +209,23 @@ impl Search<'_> {
         }
         Ok(())
     }
+}
+
+/// Returns the index of the running node's newest stored state, if a backup has writes that no segment has reached.
+pub(crate) fn find_trailing_gap(catalog: &Catalog) -> Option<u64> {
+    let planner = Planner::for_own_history(catalog, Access::default())?;
+    let log = planner.latest_log();
+    let window = Window {
+        since_us: i64::MIN,
+        until_us: i64::MAX,
+        end: (log.number, u64::MAX),
+    };
+    let index = log.ranges.last()?.last;
+    let is_trailing = |gap: &SearchGap| gap.kind == SearchGapKind::Missing && gap.last_index == index;
+    find_gaps(&planner, log.number, &window)
+        .iter()
+        .any(is_trailing)
+        .then_some(index)
 }
 
 /// Returns the entries of the log at `position` that may be writes within `window`, and that no readable segment has.

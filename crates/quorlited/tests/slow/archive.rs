@@ -577,3 +577,19 @@ async fn leader_warns_when_all_of_its_backups_have_disappeared() {
     node.wait_for_log(WARNING).await;
     assert_eq!(node.log().matches(WARNING).count(), 1, "{}", node.log());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn search_waits_for_the_segments_that_a_backup_has_overtaken() {
+    let (temp_dir, dir) = temp_data_dir();
+    let config = write_archive_config(&temp_dir, "");
+    let text = std::fs::read_to_string(&config).unwrap();
+    std::fs::write(&config, text.replace("50ms", "3s")).unwrap();
+    let node = TestServer::start(&dir, &["-auto-backup", config.to_str().unwrap()]).await;
+    node.post_text("/db/execute", INSERT).await;
+    wait_until_archived(&node).await;
+    node.post_text("/db/execute", INSERT).await;
+    node.post("/quorlite/backups", "").await;
+    let found = node.get("/quorlite/archive?contains=insert").await.json();
+    assert_eq!(found["gaps"], serde_json::json!([]), "{found}");
+    assert_eq!(found["entries"].as_array().map(Vec::len), Some(2), "{found}");
+}
