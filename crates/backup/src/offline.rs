@@ -11,11 +11,11 @@ use store::{BuiltIn, LocalExtension};
 
 use crate::catalog::CorruptObjects;
 use crate::config::{self, AutoBackup};
-use crate::error::Error;
+use crate::error::{Error, Rejection};
 use crate::executor::Reader;
 use crate::heads;
 use crate::log::Access;
-use crate::planner::Planner;
+use crate::planner::{self, Planner};
 use crate::reports::{Detail, Progress, RestoreRequest, SearchRequest};
 use crate::repository::{CHANGES_UNKNOWN_WARNING, Repository, Settings};
 use crate::search::search;
@@ -75,7 +75,9 @@ impl Offline {
         progress: &Progress,
     ) -> Result<OfflineRestore, Error> {
         let reader = self.open_reader(request).await?;
-        let plan = reader.plan()?;
+        let plan = reader
+            .plan()
+            .map_err(|rejection| suggest_newest_state(&reader, rejection))?;
         let mut restored = reader.execute(&plan, dir, &extensions, progress).await?;
         let mut settings_change = SettingsChange::default();
         if let Some(settings) = &restored.settings {
@@ -97,6 +99,24 @@ impl Offline {
             warnings: restored.warnings,
         })
     }
+}
+
+/// Adds a hint to `rejection` if the requested time is after the newest stored state. Without the cluster, nothing shows
+/// whether the database was idle until then, or its later writes were lost.
+fn suggest_newest_state(reader: &Reader<'_>, mut rejection: Rejection) -> Rejection {
+    if let Target::Time(time_us) = reader.target
+        && let Ok(history) = planner::select_history(&reader.catalog, reader.selector, &Target::Newest)
+        && let Some(newest) = Planner::new(&reader.catalog, history, Access::default())
+            .latest_log()
+            .ranges
+            .last()
+        && newest.until_us < time_us
+    {
+        rejection
+            .message
+            .push_str("; to restore the newest stored state, omit --at");
+    }
+    rejection
 }
 
 /// The last stored entry of a cluster.

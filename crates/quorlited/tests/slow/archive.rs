@@ -593,3 +593,19 @@ async fn search_waits_for_the_segments_that_a_backup_has_overtaken() {
     assert_eq!(found["gaps"], serde_json::json!([]), "{found}");
     assert_eq!(found["entries"].as_array().map(Vec::len), Some(2), "{found}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn offline_restore_to_a_time_after_the_archive_suggests_the_newest_state() {
+    let (temp_dir, dir) = temp_data_dir();
+    let config = write_archive_config(&temp_dir, "");
+    let config = config.to_str().unwrap();
+    let node = TestServer::start(&dir, &["-auto-backup", config]).await;
+    node.post_text("/db/execute", INSERT).await;
+    wait_until_archived(&node).await;
+    node.stop().await;
+    let restored = temp_dir.path().join("restored");
+    for (time, is_suggested) in [("0s ago", true), ("1h ago", false)] {
+        let (code, _, error) = run_quorlited(&["restore", "--from", config, "--at", time, restored.to_str().unwrap()]);
+        assert_eq!((code, error.contains("omit --at")), (Some(1), is_suggested), "{error}");
+    }
+}
