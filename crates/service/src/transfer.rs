@@ -383,6 +383,10 @@ impl BackupSink {
     }
 
     fn finish_body(mut self, result: Result<(), sqlite::Error>) {
+        // A response with a `Content-Length` ends at its last byte, so an empty chunk could no longer be sent.
+        if result.is_ok() && self.buffer.is_empty() && self.begun.is_none() {
+            return;
+        }
         let result = result.and_then(|()| self.send_buffer().map_err(|_| sqlite::Error::Interrupted));
         match (result, self.begun.take()) {
             (Ok(()), _) => {}

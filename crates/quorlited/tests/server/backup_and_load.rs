@@ -1,5 +1,8 @@
 //! Tests backing up a whole database from one server, and importing it into other servers with `/db/load` or `/boot`.
 
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+
 use bytes::Bytes;
 use launcher::{Addresses, TestServer};
 use serde_json::Value;
@@ -147,4 +150,23 @@ async fn boot_import_is_replicated_to_a_joining_node_and_survives_a_restart() {
         .await;
     assert_eq!(fetch_content_hash(&again).await, expected);
     drop(temp_dir);
+}
+
+#[tokio::test]
+async fn only_an_interrupted_download_is_logged_as_a_failure() {
+    const FAILURE: &str = "backup failed while streaming";
+    let (_temp_dir, server, _) = start_server_with_data().await;
+    for _ in 0..30 {
+        server.download("/db/backup").await;
+    }
+    assert!(!server.log().contains(FAILURE), "{}", server.log());
+
+    // The database must not fit in the sockets' buffers.
+    let large = r#"["CREATE TABLE large AS SELECT zeroblob(30000000)"]"#;
+    server.post_text("/db/execute", large).await;
+    let mut stream = TcpStream::connect(&server.http).unwrap();
+    write!(stream, "GET /db/backup HTTP/1.1\r\nHost: {}\r\n\r\n", server.http).unwrap();
+    stream.read_exact(&mut [0; 1000]).unwrap();
+    drop(stream);
+    server.wait_for_log(FAILURE).await;
 }
