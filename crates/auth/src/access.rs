@@ -608,6 +608,9 @@ impl UsersFile {
             Some(from) => users.look_up_throttled(credentials, client_network(from.ip())),
             None => users.look_up(credentials),
         };
+        if matches!(found, CredentialLookup::Invalid) {
+            users.log_expired_token(credentials);
+        }
         match found {
             CredentialLookup::Valid(grant) => Authorization::Decided(caller.authorize(grant)),
             CredentialLookup::Invalid if is_public => Authorization::Decided(caller.authorize_anonymously()),

@@ -41,6 +41,7 @@ use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::json;
 use tokio::time::Instant;
+use tracing::warn;
 
 use crate::credentials::Credentials;
 use crate::permission::{Permission, Permissions};
@@ -72,6 +73,9 @@ const REJECTED_PASSWORDS_MAX: usize = 4;
 
 /// All rejected passwords are forgotten when more pairs of a username and a client address than this have one.
 const REJECTION_SOURCES_MAX: usize = 4096;
+
+/// Minimum time between two log messages about the same expired token.
+const EXPIRY_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Number of random bytes in a token.
 const TOKEN_BYTES: usize = 32;
@@ -158,6 +162,7 @@ struct Token {
     grant: Grant,
     /// The last day on which the token is valid, in UTC, or `None` if the token never expires.
     last_day: Option<NaiveDate>,
+    expiry_logged_at: Mutex<Option<Instant>>,
 }
 
 impl Token {
@@ -289,6 +294,23 @@ impl Users {
                 CredentialLookup::Valid(user.grant.clone())
             }
             Some(_) | None => CredentialLookup::Unverified,
+        }
+    }
+
+    /// Logs the user whose token is in `credentials`, if it has expired. The response does not reveal that reason.
+    pub(crate) fn log_expired_token(&self, credentials: &Credentials) {
+        let token = self.tokens.get(&hash_token(&credentials.token));
+        let Some(token) = token.filter(|token| !token.is_current()) else {
+            return;
+        };
+        let mut logged_at = token.expiry_logged_at.lock();
+        if logged_at.is_none_or(|at| at.elapsed() >= EXPIRY_LOG_INTERVAL) {
+            *logged_at = Some(Instant::now());
+            let user = token.grant.name.as_deref();
+            warn!(
+                user,
+                "this user's token has expired; replace it with `quorlited user rotate`"
+            );
         }
     }
 
@@ -427,7 +449,12 @@ impl Users {
                 .ok_or_else(|| format!("\"expires\" for user {name} must be a date such as 2030-12-31"))
         });
         let last_day = last_day.transpose()?;
-        self.tokens.insert(hash.to_ascii_lowercase(), Token { grant, last_day });
+        let token = Token {
+            grant,
+            last_day,
+            expiry_logged_at: Mutex::default(),
+        };
+        self.tokens.insert(hash.to_ascii_lowercase(), token);
         Ok(())
     }
 

@@ -89,6 +89,32 @@ async fn duplicate_users_are_logged() {
 }
 
 #[tokio::test]
+async fn use_of_an_expired_token_is_logged_once() {
+    let [expired, unknown] = [(); 2].map(|()| auth::users::generate_token().unwrap());
+    let hash = auth::users::hash_token(&expired);
+    let users = serde_json::json!([
+        {"username": "*", "perms": ["ready"]},
+        {"username": "billing", "token_hash": hash, "expires": "2020-02-29", "perms": ["query"]},
+    ]);
+    let mut fixture = AuthFixture::new();
+    let server = fixture.start("n1", &users.to_string(), &[]).await;
+    let mut bodies = Vec::new();
+    for token in [&unknown, &expired, &expired] {
+        let bearer = format!("Bearer {token}");
+        let headers = [("authorization", bearer.as_str())];
+        let response = server.send(Method::GET, "/db/query?q=SELECT+1", &headers, "").await;
+        assert_eq!(response.status, 401);
+        bodies.push(response.body);
+    }
+    assert_eq!(bodies[0], bodies[1]);
+    server.wait_for_log("token has expired").await;
+    let log = server.log();
+    let warnings = Vec::from_iter(log.lines().filter(|line| line.contains("token has expired")));
+    assert!(matches!(warnings[..], [only] if only.contains("billing")), "{log}");
+    assert!(!log.contains(&expired) && !log.contains(&hash), "{log}");
+}
+
+#[tokio::test]
 async fn joining_requires_permission() {
     let mut fixture = AuthFixture::new();
     let leader = fixture.start("n1", USERS_JSON, &[]).await;
