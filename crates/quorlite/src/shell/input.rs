@@ -4,7 +4,9 @@
 //! the fallback for terminals that cannot move the cursor.
 
 use std::borrow::Cow;
-use std::io;
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
 use std::rc::Rc;
 
@@ -328,7 +330,16 @@ fn save_history(history: &MemHistory) {
     };
     let entries = (0..history.len()).filter_map(|at| history.get(at, SearchDirection::Forward).ok()?);
     let entries: Vec<String> = entries.map(|found| found.entry.into_owned()).collect();
-    let _ = std::fs::write(path, format_history(&entries, entries_max));
+    // Statements can contain secrets.
+    if let Ok(mut file) = File::options()
+        .write(true)
+        .create(true)
+        .truncate(true)
+        .mode(0o600)
+        .open(path)
+    {
+        let _ = file.write_all(format_history(&entries, entries_max).as_bytes());
+    }
 }
 
 /// Returns the history file's path and its maximum number of entries, or `None` if the file is disabled.

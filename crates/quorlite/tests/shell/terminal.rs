@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::process::{Child, Command};
 use std::sync::mpsc::{self, Receiver};
 use std::time::{Duration, Instant};
@@ -205,7 +206,9 @@ fn a_multi_line_statement_prints_a_table() {
     terminal.type_keys(CTRL_C);
     terminal.enter_and_wait("SELECT 'with' || 'out' AS a;", "without");
     terminal.exit();
-    // The history persists across sessions.
+    // Only the user can read the history, and it persists across sessions.
+    let history = std::fs::metadata(node.path(".rqlite_history")).unwrap();
+    assert_eq!(history.permissions().mode() & 0o777, 0o600);
     let mut terminal = Terminal::open(&node, 80, &[]);
     terminal.type_keys(&format!("{CTRL_R}FROM p"));
     terminal.wait_for_text("WHERE id < 3;");
