@@ -103,7 +103,8 @@ function parseNodeUrl(text: string, index: number): string {
   if (!url || !['http:', 'https:'].includes(url.protocol)) {
     throw new TypeError(`URL ${index + 1} is invalid; it must have the form http://HOST:PORT or https://HOST:PORT`)
   }
-  if (url.username || url.password || url.search || url.hash) {
+  // A slash in a password would turn the rest of the password into the path.
+  if (text.includes('@') || url.search || url.hash) {
     throw new TypeError(
       `URL ${index + 1} must not have credentials or parameters; pass a token in the client's authToken`,
     )

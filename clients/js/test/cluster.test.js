@@ -299,6 +299,8 @@ test('invalid settings are rejected without revealing a secret', async () => {
     [['a:4001']],
     [['ws://a']],
     [['http://ada:secret@a']],
+    [['http://ada:12/secret@a']],
+    ['https://:secret@a:4001,b:4001'],
     [['http://a?authToken=secret']],
     [['http://a'], { authToken: 'secret' }],
     [['http://a'], { retryTimeoutMs: NaN }],

@@ -22,6 +22,6 @@ pub use crate::retry::{
 };
 pub use crate::settings::{
     ClientSettings, ClientTlsOptions, ConnectionTimeouts, Credentials, Endpoints, PORT_DEFAULT, Scheme, SettingsError,
-    split_host_port,
+    may_contain_secret, split_host_port,
 };
 pub use crate::timeout::AdaptiveTimeout;

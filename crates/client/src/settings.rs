@@ -189,6 +189,8 @@ struct Address<'t> {
 
 impl<'t> Address<'t> {
     fn parse(text: &'t str) -> Result<Self, &'static str> {
+        // A slash in a password would otherwise turn the rest of the password into the path.
+        reject_secrets(text)?;
         let (scheme, rest) = text.split_once("//").unwrap_or(("", text));
         let scheme = match scheme {
             "" => None,
@@ -210,12 +212,25 @@ impl<'t> Address<'t> {
 
 /// Splits `HOST[:PORT]`. An IPv6 address must be in brackets if a port follows.
 pub fn split_host_port(text: &str) -> Result<(&str, Option<u16>), &'static str> {
+    reject_secrets(text)?;
     match text.rsplit_once(':') {
         Some((host, port)) if !host.contains(':') || host.ends_with(']') => {
             Ok((host, Some(port.parse().map_err(|_| "invalid port")?)))
         }
         _ => Ok((text, None)),
     }
+}
+
+/// Returns whether `address` has credentials or parameters, such as `authToken`. It must then not be printed.
+pub fn may_contain_secret(address: &str) -> bool {
+    address.contains(['@', '?', '&', '='])
+}
+
+fn reject_secrets(address: &str) -> Result<(), &'static str> {
+    if may_contain_secret(address) {
+        return Err("an address cannot contain credentials or parameters");
+    }
+    Ok(())
 }
 
 /// Returns `HOST:PORT`, with brackets around an IPv6 address.
@@ -346,8 +361,8 @@ fn proxies_from_environment() -> Result<Vec<Proxy>, SettingsError> {
         ("HTTPS_PROXY", Proxy::https),
     ] {
         if let Some(address) = env_var_any_case(name) {
-            let proxy =
-                build(address.clone()).map_err(|_| SettingsError(format!("invalid proxy URL in {name}={address}")))?;
+            // The URL may contain a password.
+            let proxy = build(address).map_err(|_| SettingsError(format!("invalid proxy URL in {name}")))?;
             proxies.push(proxy.no_proxy(NoProxy::from_string(&bypass_hosts)));
         }
     }

@@ -9,7 +9,9 @@ use std::time::Duration;
 
 use clap::builder::{BoolishValueParser, PossibleValuesParser, TypedValueParser as _};
 use clap::{Arg, ArgAction, Args};
-use client::{ClientSettings, ClientTlsOptions, Credentials, Endpoints, PORT_DEFAULT, Scheme, split_host_port};
+use client::{
+    ClientSettings, ClientTlsOptions, Credentials, Endpoints, PORT_DEFAULT, Scheme, may_contain_secret, split_host_port,
+};
 use common::terminal::read_password;
 
 #[cfg(test)]
@@ -214,9 +216,11 @@ fn ca_cert_from_environment() -> Option<PathBuf> {
     env_var("QUORLITE_CA_CERT").map(PathBuf::from)
 }
 
-/// Returns whether a command-line argument is a URL, as opposed to a file name or SQL.
+/// Returns whether a command-line argument is a URL, as opposed to a file name or SQL. A space can follow the comma
+/// between two hosts.
 pub fn is_url(argument: &str) -> bool {
-    argument.contains("://") && !argument.contains(char::is_whitespace)
+    let has_url_syntax = argument.contains("://") || argument.contains("?authToken=");
+    has_url_syntax && !argument.replace(", ", ",").contains(char::is_whitespace)
 }
 
 /// Parses a list of node addresses. `source` is the option or environment variable that the list comes from.
@@ -224,10 +228,10 @@ pub fn parse_endpoints(source: &str, text: &str) -> Result<Endpoints, UsageError
     Endpoints::parse(text).map_err(|reason| invalid_hosts_error(source, text, reason))
 }
 
-/// Builds the error for an invalid list of node addresses. The message never includes a password from a URL.
+/// Builds the error for an invalid list of node addresses. The message never includes a password or a token.
 fn invalid_hosts_error(source: &str, text: &str, reason: &str) -> UsageError {
-    UsageError(if text.contains('@') {
-        format!("{source}: an address cannot contain credentials; use --user")
+    UsageError(if may_contain_secret(text) {
+        format!("{source}: an address cannot contain credentials or parameters; set QUORLITE_TOKEN, or use --user")
     } else {
         format!("{source}={text}: {reason}")
     })

@@ -56,6 +56,34 @@ fn errors_do_not_reveal_a_password_in_a_url() {
 }
 
 #[test]
+fn address_with_a_secret_is_rejected_without_showing_it() {
+    for address in [
+        "https://:s3cret@db1:4001,db2:4001",
+        "https://db1:4001,https://:s3cret@db2:4001",
+        "https://ada:s3cret@[::1]:4001",
+        "https://ada:12/s3cret@db1:4001",
+        "ada:s3cret@db1:4001",
+        "s3cret@db1",
+        "https://db1?authToken=s3cret",
+        "https://db1:4001?authToken=s3cret",
+        "https://db1:4001/?authToken=s3cret",
+        "https://db1:4001&authToken=s3cret",
+        "libsql://db1?authToken=s3cret",
+        "db1?authToken=s3cret",
+    ] {
+        let options = ["-H", "-s https -H", "-a"].map(|option| endpoints(&format!("{option} {address}"), None));
+        for result in options.into_iter().chain([endpoints("", Some(address))]) {
+            let error = result.expect_err(address);
+            assert!(!error.contains("s3cret") && error.contains("QUORLITE_TOKEN"), "{error}");
+        }
+    }
+    // An argument that is not recognized as a URL is quoted in the usage error.
+    assert!(is_url("https://:s3cret@db1:4001, db2:4001"));
+    assert!(is_url("db1:4001?authToken=s3cret"));
+    assert!(!is_url("SELECT 'http://db1', 1"));
+}
+
+#[test]
 fn parses_go_durations_and_seconds() {
     for (text, millis) in [
         ("250ms", 250),
