@@ -14,6 +14,8 @@ x-node: &node
   # If the image is missing, n1 builds it instead of searching Docker Hub for that name.
   pull_policy: never
   command: ["-bootstrap-expect=3", "-join=n1:4002,n2:4002,n3:4002"]
+  # Enforce foreign keys. This affects only a new cluster.
+  environment: {ENABLE_FK: "true"}
   restart: unless-stopped
   stop_grace_period: 30s
 

@@ -3,9 +3,11 @@
 #   docker compose -f deploy/compose.yaml up --detach
 #   curl -sS --retry 20 --retry-all-errors --fail localhost:4001/readyz
 #
-# The database is stored in the `data` volume. `docker compose down` keeps the volume, and `down --volumes` deletes it.
+# The database is stored in the `data` volume, and 7 days of backups and log archive in the `backups` volume.
+# `docker compose down` keeps both volumes. `down --volumes` deletes the database and the backups too. The backups do not
+# survive the loss of this machine, unless you change their location in config/backup.json.
 
-# The project's name is part of the volume's name, so the node would start empty if it changed.
+# The project's name is part of the volumes' names, so the node would start empty if it changed.
 name: quorlite
 
 services:
@@ -17,8 +19,13 @@ services:
     # The node's ID and addresses are derived from the hostname, so it must not change.
     hostname: quorlite
     ports: ["127.0.0.1:4001:4001"]
-    volumes: ["data:/rqlite/file"]
+    command: ["-auto-backup=/config/backup.json"]
+    # Enforce foreign keys. This affects only a new cluster.
+    environment: {ENABLE_FK: "true"}
+    # The option `z` makes the directory readable on hosts with SELinux.
+    volumes: ["data:/rqlite/file", "backups:/backups", "./config:/config:ro,z"]
     restart: unless-stopped
     stop_grace_period: 30s
 volumes:
   data:
+  backups:

@@ -20,7 +20,7 @@ RUN apt-get update \
  && rm -rf /var/lib/apt/lists/* \
  && for name in $BUSYBOX_COMMANDS; do [ -e "/usr/bin/$name" ] || ln -s /bin/busybox "/usr/bin/$name"; done \
  && useradd --uid 1000 --home-dir /tmp --shell /bin/sh quorlite \
- && install --directory --owner quorlite --group quorlite /rqlite /rqlite/file /rqlite/file/data \
+ && install --directory --owner quorlite --group quorlite /rqlite /rqlite/file /rqlite/file/data /backups \
  && chmod 0750 /rqlite/file/data
 COPY --from=build /built/ /usr/bin/
 COPY deploy/image/docker-entrypoint.sh deploy/image/healthcheck /usr/bin/

@@ -179,7 +179,7 @@ def system_layer(release, root, packages):
 
 
 def server_layer(release):
-    """Builds the layer with Quorlite's programs, their notices and the data directory."""
+    """Builds the layer with Quorlite's programs, their notices, and the directories for data and backups."""
     layer = Layer(release.seconds)
     for program in ("quorlited", "quorlite"):
         layer.add(f"bin/{program}", (release.bin / program).read_bytes(), 0o755)
@@ -193,6 +193,8 @@ def server_layer(release):
     path = pathlib.PurePath(DATA)
     for directory in reversed([path, *path.parents[:-1]]):
         layer.add_directory(str(directory), mode=0o750 if directory == path else 0o755, owner=USER)
+    # A new volume inherits the owner of its mount point, which would otherwise be root.
+    layer.add_directory("backups", owner=USER)
     return layer.finish()
 
 

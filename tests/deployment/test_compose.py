@@ -26,6 +26,14 @@ pytestmark = pytest.mark.containers
 
 DEBIAN_PACKAGES = ("docker.io", "iptables", "iproute2", "curl")
 FIRST_ROW = """quorlite -e "CREATE TABLE pet(nick TEXT)" -e "INSERT INTO pet VALUES('Momo')" """
+UNDO_CASCADE = """
+quorlite -e "CREATE TABLE owner(id INTEGER PRIMARY KEY)" -e "CREATE TABLE pet(id REFERENCES owner ON DELETE CASCADE)"
+quorlite -e "INSERT INTO owner VALUES(1)" -e "INSERT INTO pet VALUES(1)"
+quorlite backup now
+quorlite -e "DELETE FROM owner"
+test "$(quorlite --csv -e "SELECT count(*) FROM pet" | tail -n 1)" = 0
+quorlite undo --yes "$(quorlite backup search "DELETE FROM" | awk '/DELETE FROM/ { print $1 }')"
+"""
 # The smallest Compose file that works for rqlite: no volume and no stable host name.
 MINIMAL_COMPOSE = 'services: {quorlite: {image: "quorlite:latest", ports: ["127.0.0.1:4001:4001"]}}'
 # The HTTP ports in deploy/compose-cluster.yaml.
@@ -102,10 +110,20 @@ def check_single_node(file):
     print(f"{file.name}: the data survived a new container")
 
 
+def check_undo():
+    """Checks that the single node enforces foreign keys, and has the log archive that an undo needs."""
+    with Project(ROOT / "deploy/compose.yaml") as project:
+        fetch("localhost:4001/readyz")
+        project.run_script("quorlite", UNDO_CASCADE)
+        check_row(4001)
+    print("compose.yaml: undid a cascading delete")
+
+
 def check_cluster(file):
     with Project(file) as project:
         for port in CLUSTER_PORTS:
             fetch(f"localhost:{port}/readyz")
+        assert '"values":[[1]]' in fetch("localhost:4001/db/query?q=PRAGMA+foreign_keys")
         project.run_script("n1", FIRST_ROW.replace("quorlite", "rqlite", 1))
         project.run("kill", "n1")
         for port in CLUSTER_PORTS[1:]:
@@ -211,6 +229,7 @@ def check_deployments(sandbox):
     minimal.write_text(MINIMAL_COMPOSE)
     check_single_node(ROOT / "deploy/compose.yaml")
     check_single_node(minimal)
+    check_undo()
     check_cluster(ROOT / "deploy/compose-cluster.yaml")
     for name in ("compose.yaml", "compose-cluster.yaml"):
         check_build(sandbox.scratch / "clone", name)

@@ -200,6 +200,22 @@ def test_versions():
         assert named == {release}, f"{file.name} is for {named}, not for {release}"
 
 
+@pytest.mark.quick
+def test_compose_defaults():
+    """Both files enforce foreign keys, and the single node archives its log to a volume that it can write to."""
+    single, cluster = (yaml.safe_load((DEPLOY / name).read_text()) for name in ("compose.yaml", "compose-cluster.yaml"))
+    for service in (*single["services"].values(), *cluster["services"].values()):
+        assert service["environment"]["ENABLE_FK"]
+    node = single["services"]["quorlite"]
+    assert "-auto-backup=/config/backup.json" in node["command"]
+    sources = {target: source for source, target, *_ in (volume.split(":") for volume in node["volumes"])}
+    backup = json.loads((DEPLOY / sources["/config"] / "backup.json").read_text())
+    directory = backup["sub"]["dir"]
+    assert backup["continuous"] and backup["keep_days"] and sources[directory] in single["volumes"]
+    # test_compose.py runs only the packaged image.
+    assert re.search(f"install --directory --owner quorlite .* {directory} ", (DEPLOY / "image/Dockerfile").read_text())
+
+
 def check_licenses(package, files):
     for name in LICENSES:
         assert (ROOT / name).read_bytes() in files.values(), f"{package.name} is missing the current {name}"
