@@ -8,6 +8,7 @@ import { parseValue } from "../query/parameters";
 import { quoteIdentifier } from "../ui/cell";
 import { showToast } from "../ui/copy";
 import { Dialog } from "../ui/dialog";
+import { Identifier } from "../ui/identifier";
 import { bindValue } from "./browse";
 import type { Column, Table } from "./schema";
 
@@ -54,7 +55,9 @@ export function InsertDialog({ table, close }: { table: Table; close: (inserted:
   };
   return (
     <Dialog label={`Insert a row into ${table.name}`} class="insert" onClose={() => close(false)}>
-      <h2>Insert a row into {table.name}</h2>
+      <h2>
+        Insert a row into <Identifier name={table.name} />
+      </h2>
       <form
         onSubmit={(event) => {
           event.preventDefault();
@@ -64,7 +67,9 @@ export function InsertDialog({ table, close }: { table: Table; close: (inserted:
         <div class="fields">
           {columns.map((column, i) => (
             <label>
-              <code>{column.name}</code>
+              <code>
+                <Identifier name={column.name} />
+              </code>
               <span class="faint">{column.type}</span>
               <input
                 autofocus={i === 0}

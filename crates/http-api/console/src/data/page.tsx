@@ -5,6 +5,7 @@ import { hasPermission, offlineSince } from "../cluster/state";
 import { openInEditor } from "../query/page";
 import { formatCount } from "../format";
 import { Dialog } from "../ui/dialog";
+import { Identifier } from "../ui/identifier";
 import { countRows, rowCounts } from "./browse";
 import { edits } from "./edits";
 import { readSchema, type Schema, schema, schemaError, type Table } from "./schema";
@@ -49,7 +50,7 @@ function TableList({ tables, selected }: { tables: Table[]; selected: Table | un
         class={edited.has(table.name) ? "edited" : ""}
         title={table.name}
       >
-        {table.name}
+        <Identifier name={table.name} />
       </a>
       <RowCount table={table} />
     </li>

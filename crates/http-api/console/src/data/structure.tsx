@@ -2,6 +2,7 @@
 
 import { useState } from "preact/hooks";
 import { copyToClipboard } from "../ui/copy";
+import { Identifier } from "../ui/identifier";
 import { type ForeignKey, schema, type Table } from "./schema";
 
 /**
@@ -24,6 +25,8 @@ interface RelatedTable {
 
 /** The diagram fits this many tables side by side. With more tables, a list is shown instead. */
 const DIAGRAM_COLUMNS_MAX = 2;
+/** A longer name does not fit in the diagram, so a list is shown instead. */
+const DIAGRAM_NAME_LENGTH_MAX = 14;
 
 const BOX_WIDTH = 104;
 const BOX_OFFSETS = [8, 175];
@@ -45,14 +48,13 @@ function RelatedBox({
   const to = isCentered ? middle : slot === 0 ? 116.5 : 171.5;
   const [edge, bend, end] = isAbove ? [30, 51, 70] : [141, 117, 100];
   const isRight = slot === 1 && !isCentered;
-  const truncate = (text: string) => (text.length > 14 ? `${text.slice(0, 13)}…` : text);
   return (
     <a href={tableUrl(related.table)}>
       <path d={`M${middle} ${edge}V${bend}H${to}V${end}`} />
       <circle cx={isAbove ? middle : to} cy={isAbove ? 30.5 : 100.5} r="3" />
       <rect x={left + 0.5} y={isAbove ? 0.5 : 141.5} width={BOX_WIDTH} height="26" rx="3" />
       <text x={left + BOX_WIDTH / 2} y={isAbove ? 18 : 159} text-anchor="middle">
-        {truncate(related.table)}
+        {related.table}
       </text>
       <text
         class="on"
@@ -60,7 +62,7 @@ function RelatedBox({
         y={isAbove ? 46 : 134}
         text-anchor={isRight ? "end" : "start"}
       >
-        {truncate(related.on)}
+        {related.on}
       </text>
     </a>
   );
@@ -75,12 +77,16 @@ function Relations({ table }: { table: Table }) {
       : other.foreignKeys.filter(referencesTable).map((key) => ({ table: other.name, on: key.from.join(", ") })),
   );
   if (parents.length + children.length === 0) return <p class="soft first">None.</p>;
-  if (parents.length > DIAGRAM_COLUMNS_MAX || children.length > DIAGRAM_COLUMNS_MAX) {
+  const names = [table.name, ...[...parents, ...children].flatMap((item) => [item.table, item.on])];
+  const hasLongName = names.some((name) => name.length > DIAGRAM_NAME_LENGTH_MAX);
+  if (hasLongName || parents.length > DIAGRAM_COLUMNS_MAX || children.length > DIAGRAM_COLUMNS_MAX) {
     return (
       <ul class="columns two">
         {parents.map((item) => (
           <li>
-            <b>{item.on}</b>
+            <b>
+              <Identifier name={item.on} />
+            </b>
             <span>
               → <a href={tableUrl(item.table)}>{item.table}</a>
             </span>
@@ -89,7 +95,9 @@ function Relations({ table }: { table: Table }) {
         {children.map((item) => (
           <li>
             <b>
-              <a href={tableUrl(item.table)}>{item.table}</a>
+              <a href={tableUrl(item.table)}>
+                <Identifier name={item.table} />
+              </a>
             </b>
             <span>{item.on} → this table</span>
           </li>
@@ -114,7 +122,7 @@ function Relations({ table }: { table: Table }) {
       <g class="here">
         <rect x="92.5" y="70.5" width={BOX_WIDTH} height="26" rx="3" />
         <text x="144" y="88" text-anchor="middle">
-          {table.name.length > 14 ? `${table.name.slice(0, 13)}…` : table.name}
+          {table.name}
         </text>
       </g>
     </svg>
@@ -148,7 +156,9 @@ export function Structure({ table }: { table: Table }) {
       <ul class="columns">
         {table.columns.map((column) => (
           <li>
-            <b title={column.name}>{column.name}</b>
+            <b>
+              <Identifier name={column.name} />
+            </b>
             <span>{column.type}</span>
             <span title={describeColumn(column.name)}>{describeColumn(column.name)}</span>
           </li>
@@ -158,7 +168,9 @@ export function Structure({ table }: { table: Table }) {
       <ul class="columns two">
         {explicitIndexes.map((index) => (
           <li>
-            <b title={index.name}>{index.name}</b>
+            <b>
+              <Identifier name={index.name} />
+            </b>
             <span>
               {index.columns.join(", ")}
               {index.unique && ", unique"}
@@ -170,7 +182,9 @@ export function Structure({ table }: { table: Table }) {
       <ul class="columns two">
         {table.triggers.map((trigger) => (
           <li>
-            <b title={trigger.name}>{trigger.name}</b>
+            <b>
+              <Identifier name={trigger.name} />
+            </b>
             <span title={trigger.sql}>
               {/\b(before|after|instead\s+of)\s+(insert|delete|update)(\s+of\s+[^\s,]+)?/i
                 .exec(trigger.sql)?.[0]

@@ -11,6 +11,7 @@ import { sqlLiteral, quoteIdentifier, splitForHighlighting, cellText } from "../
 import { copyToClipboard, showToast } from "../ui/copy";
 import { confirmation } from "../ui/dialog";
 import { dropTableCascadeWarning, ForeignKeysSwitch } from "../ui/foreign-keys";
+import { Identifier } from "../ui/identifier";
 import type { Grid } from "../ui/grid";
 import { Dots, MenuButton } from "../ui/menu";
 import { GridView } from "../ui/rows";
@@ -213,7 +214,9 @@ function Header({ table, onInserted, filter }: { table: Table; onInserted: () =>
     );
   return (
     <header>
-      <h1>{table.name}</h1>
+      <h1>
+        <Identifier name={table.name} />
+      </h1>
       <select
         class="narrow"
         aria-label="Table"

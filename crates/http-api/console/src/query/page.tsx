@@ -9,6 +9,7 @@ import { readSchema, schema } from "../data/schema";
 import { formatDuration } from "../format";
 import { confirmation } from "../ui/dialog";
 import { dropTableCascadeWarning, ForeignKeysSwitch } from "../ui/foreign-keys";
+import { Identifier } from "../ui/identifier";
 import type { Editor } from "./editor";
 import { bindParameters, parameterNames, inferredType } from "./parameters";
 import { Results } from "./result";
@@ -162,7 +163,9 @@ function Tables() {
       {(used.length ? used : tables).map((table) => (
         <>
           <h2>
-            <a href={`#data/${encodeURIComponent(table.name)}`}>{table.name}</a>
+            <a href={`#data/${encodeURIComponent(table.name)}`}>
+              <Identifier name={table.name} />
+            </a>
           </h2>
           {used.length > 0 && (
             <ul>

@@ -5,6 +5,7 @@ import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { type Credentials, credentials, curlCommand, HttpError } from "../api/request";
 import { copyToClipboard } from "./copy";
+import { Identifier } from "./identifier";
 
 export interface Confirmation {
   title: string;
@@ -73,7 +74,9 @@ function ConfirmDialog({ options }: { options: Confirmation }) {
   const { request, requiredText } = options;
   return (
     <Dialog label={options.title} onClose={close}>
-      <h2>{options.title}</h2>
+      <h2>
+        <Identifier name={options.title} />
+      </h2>
       <ul>
         {options.lines.map((line) => (
           <li>{line}</li>

@@ -46,6 +46,38 @@ export const data = {
     await execute(url, `DROP TABLE ${name}`);
   },
 
+  "data page keeps long names apart and wraps them between words": async ({ nodes, leader, execute, open }) => {
+    const url = nodes[await leader()];
+    const name = "catalogue_productattributevalue_value_multi_option";
+    await execute(
+      url,
+      `CREATE TABLE ${name}(id INTEGER PRIMARY KEY, recommended_product_id bigint REFERENCES ${name})`,
+      `CREATE INDEX catalogue_product_recommended_product_id_9bfd2382 ON ${name}(recommended_product_id)`,
+    );
+    const page = await open(url);
+    await page.setViewportSize({ width: 1280, height: 900 });
+    await page.goto(`${url}/console/#data/${name}`);
+    await page.getByRole("heading", { name }).waitFor();
+    await page.locator(".list li:has([aria-current]) span").waitFor();
+    const overflowing = await page
+      .locator(".table > header, .structure, .structure b")
+      .evaluateAll((all) => all.filter((it) => it.scrollWidth > it.clientWidth).map((it) => it.textContent));
+    assert.deepEqual(overflowing, []);
+    const brokenWords = await page.locator(".list [aria-current]").evaluate((link) =>
+      [...link.childNodes]
+        .filter((word) => {
+          const range = document.createRange();
+          range.selectNodeContents(word);
+          return range.getClientRects().length > 1;
+        })
+        .map((word) => word.textContent),
+    );
+    assert.deepEqual(brokenWords, []);
+    page.check();
+    await page.close();
+    await execute(url, `DROP TABLE ${name}`);
+  },
+
   "data page paginates by key": async (world) => {
     const { page } = await openData(world);
     await page.getByText("1–200 of 450, sorted by id descending").waitFor();
