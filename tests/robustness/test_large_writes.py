@@ -1,8 +1,8 @@
 """Checks that very large writes succeed through `@libsql/client`, and that an endless write can be canceled.
 
 On three nodes, updates every row of a large table in one statement, and rebuilds a large FTS5 index. Neither may
-cause an election or a resync. Then cancels an endless INSERT, which must free the writer within 100 ms and leave
-no log entry. Requires Node.js, npm and about 10 GB of disk space.
+cause an election or a resync. Then cancels an endless INSERT, which must free the writer within 100 ms plus one flush
+of the same disk, and leave no log entry. Requires Node.js, npm and about 10 GB of disk space.
 """
 
 import json
@@ -10,6 +10,7 @@ import os
 import shutil
 import statistics
 import subprocess
+import tempfile
 import time
 
 import pytest
@@ -24,6 +25,8 @@ PACKAGE_DIR = ROOT / "tests" / "ecosystem" / "clients" / "libsql-js"
 TIMEOUT_S = 1800
 CANCELLATIONS = 5
 CANCEL_MS_MAX = 100
+# The fsync of the next write can wait for the pages that the canceled INSERT has written, which is about this much.
+FLUSH_BYTES = 32 * 1024 * 1024
 COUNTER = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c)"
 # Each document has about this many bytes, in 100 words from a vocabulary of 50,000.
 DOCUMENT_BYTES = 1000
@@ -112,6 +115,16 @@ def cancel_endless_insert(cluster, client):
     return elapsed_ms
 
 
+def measure_flush_ms(directory):
+    """Returns how long the disk of `directory` takes to flush FLUSH_BYTES."""
+    with tempfile.TemporaryFile(dir=directory) as file:
+        file.write(os.urandom(FLUSH_BYTES))
+        file.flush()
+        started = time.monotonic()
+        os.fsync(file.fileno())
+        return (time.monotonic() - started) * 1000
+
+
 def test_large_and_endless_writes(cluster, scale):
     install_debian_packages({"npm": "npm"})
     rows = scale(20_000_000, short=100_000)
@@ -120,10 +133,12 @@ def test_large_and_endless_writes(cluster, scale):
     update_all_rows(cluster, client, rows)
     times_ms = [cancel_endless_insert(cluster, client) for _ in range(CANCELLATIONS)]
     print(f"   the next write finished {', '.join(f'{ms:.0f}' for ms in times_ms)} ms after a cancellation")
+    flush_ms = statistics.median(measure_flush_ms(cluster.directory) for _ in range(CANCELLATIONS))
+    print(f"   a flush took {flush_ms:.0f} ms")
     check_replicas(cluster, "SELECT max(id) FROM accounts", rows)
     rebuild_index(cluster, client, megabytes=scale(500, short=2))
     for node in cluster.nodes:
         assert node.status("store.raft.term") == term, f"there was an election: {node.log_tail(10)}"
         assert node.status("store.divergence.resyncs") == 0, f"{node.name} resynced: {node.log_tail(10)}"
     median_ms = statistics.median(times_ms)
-    assert median_ms <= CANCEL_MS_MAX, f"a cancellation took {median_ms:.0f} ms to free the writer"
+    assert median_ms <= CANCEL_MS_MAX + flush_ms, f"a cancellation took {median_ms:.0f} ms to free the writer"
