@@ -105,7 +105,7 @@ const PAGES = {
       body,
     }).then((response) => response.text());
     await page.getByRole("button", { name: "Refresh" }).click();
-    await page.getByRole("button", { name: "SELECT s.city, count(*) AS waiting" }).click();
+    await page.getByRole("button", { name: "FROM parcel p JOIN box b" }).click();
     await page.getByRole("group", { name: "Plan" }).waitFor();
   },
   events: async (page) => page.getByRole("table", { name: "Events" }).waitFor(),
