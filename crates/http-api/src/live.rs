@@ -34,7 +34,7 @@ use service::{
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::json::changes::{CellFormat, FeedMessage};
+use crate::json::changes::{CellFormat, FeedMessage, Framing};
 use crate::json::writer::JsonWriter;
 
 #[cfg(test)]
@@ -68,6 +68,10 @@ const BACKLOG_BYTES_MAX: u64 = 256 * 1024;
 const INVALID_TEXT_MESSAGE: &str =
     "a row contains text that is not valid UTF-8; add the lossy_text parameter to replace the invalid bytes";
 
+/// The error message for a result that leaves no room for the next result, which is compared with it.
+const NO_ROOM_FOR_UPDATE_MESSAGE: &str = "the result is too large for a live query, because an update needs more memory than this \
+     node has left for subscriptions; select fewer rows or columns, close other live queries, or give the node more memory";
+
 /// A query that lists the root page of each table and index, along with the name of its table. Like any client's query, it
 /// does not see the system tables.
 const ROOT_PAGES_QUERY: &str = "SELECT rootpage, tbl_name FROM sqlite_schema WHERE rootpage>0";
@@ -77,15 +81,15 @@ const SCHEMA_ROOT_PAGE: i64 = 1;
 
 /// A source of messages for one client: a live query or the change feed.
 pub(crate) trait MessageSource: Send + 'static {
-    /// Waits for the next messages. This method is cancel safe.
+    /// Waits for the next messages, and renders them. This method is cancel safe.
     ///
     /// # Errors
     ///
     /// Returns an error message, which is sent to the client before the stream ends.
-    fn next(&mut self) -> impl Future<Output = Result<Vec<FeedMessage>, String>> + Send;
+    fn next(&mut self, framing: Framing) -> impl Future<Output = Result<Bytes, String>> + Send;
 
-    /// Returns the position from which the client can resume, or `None` if it must start over.
-    fn position(&self) -> Option<EventId>;
+    /// Returns the position that the next heartbeat sends to the client, or `None` if the client cannot resume.
+    fn heartbeat_id(&mut self) -> Option<EventId>;
 
     /// Restricts future messages to what `identity` may read.
     ///
@@ -282,8 +286,13 @@ impl Subscription {
             ));
         }
         let versions = live_query.versions.clone();
-        if let Err(error) = &versions.borrow().result {
-            return Err(rejection_error(error));
+        match &versions.borrow().result {
+            Err(error) => return Err(rejection_error(error)),
+            // The result of a shared query may have grown since its first run.
+            Ok(result) if result.reserved_bytes() + result.update_bytes() > Share::Subscriptions.reservation_max() => {
+                return Err(rejection_error(NO_ROOM_FOR_UPDATE_MESSAGE));
+            }
+            Ok(_) => {}
         }
         Ok(Self {
             versions,
@@ -295,7 +304,7 @@ impl Subscription {
 }
 
 impl MessageSource for Subscription {
-    async fn next(&mut self) -> Result<Vec<FeedMessage>, String> {
+    async fn next(&mut self, framing: Framing) -> Result<Bytes, String> {
         if self.last.is_some() && self.versions.changed().await.is_err() {
             return Err("the live query has stopped; subscribe again".to_owned());
         }
@@ -310,13 +319,16 @@ impl MessageSource for Subscription {
             None => make_full_result_message(&version.result),
         };
         self.last = Some(version);
-        Ok(vec![FeedMessage {
+        let message = FeedMessage {
             json,
             resumes_after: None,
-        }])
+        };
+        let mut chunk = OutputBuffer::default();
+        let rendered = framing.try_render(&[message], None, &mut chunk);
+        rendered.map(|()| chunk.take()).map_err(|denial| denial.to_string())
     }
 
-    fn position(&self) -> Option<EventId> {
+    fn heartbeat_id(&mut self) -> Option<EventId> {
         None
     }
 
@@ -526,12 +538,16 @@ impl LiveQueryRunner {
             Err(Some(error)) => Err(error),
             Ok(results) => Ok(results),
         };
+        let is_first_run = self.versions.borrow().number == 0;
         let result = result.and_then(|mut results| {
             let last = results.pop();
             let index = if results.is_empty() { None } else { last };
             let index = index.and_then(|index| parse_integer_row(index.ok()?.rows.first()?).first().copied());
             let mut result = results.pop().unwrap_or_else(|| Ok(ResultSet::default()))?;
             result.check_key_columns(&self.key)?;
+            if is_first_run && Share::Subscriptions.reserve(result.update_bytes()).is_err() {
+                return Err(NO_ROOM_FOR_UPDATE_MESSAGE.to_owned());
+            }
             // The second statement can fail, e.g. with a timeout. In that case, use the applied index from before the
             // run; the result reflects at least that index.
             result.index = index.unwrap_or(applied);
@@ -539,10 +555,15 @@ impl LiveQueryRunner {
         });
         let last = Arc::clone(&self.versions.borrow());
         let result_index = result.as_ref().map_or(applied, |result| result.index);
-        let diff = run_cpu_bound(result_bytes(&last.result) + result_bytes(&result), || {
-            make_diff_message(&last.result, &result)
-        });
-        if last.number == 0 || !diff.is_empty() {
+        // No subscriber has an earlier result than the first, whose difference would be another copy of it.
+        let diff = if is_first_run {
+            Bytes::new()
+        } else {
+            run_cpu_bound(result_bytes(&last.result) + result_bytes(&result), || {
+                make_diff_message(&last.result, &result)
+            })
+        };
+        if is_first_run || !diff.is_empty() {
             self.versions.send_replace(Arc::new(ResultVersion {
                 number: last.number + 1,
                 result,
@@ -668,6 +689,15 @@ impl LiveQueryRunner {
 }
 
 impl ResultSet {
+    fn reserved_bytes(&self) -> usize {
+        self.memory.as_ref().map_or(0, Reservation::bytes)
+    }
+
+    /// Returns the additional memory that an update needs for the next result, which may be slightly larger.
+    fn update_bytes(&self) -> usize {
+        self.reserved_bytes() + self.reserved_bytes() / 16
+    }
+
     /// Checks that each name in `key` is a column of the result.
     fn check_key_columns(&self, key: &str) -> Result<(), String> {
         let columns: Vec<String> = serde_json::from_slice(&self.columns).unwrap_or_default();

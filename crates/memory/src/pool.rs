@@ -129,6 +129,8 @@ pub struct Exhausted {
     share: Share,
     limit: ExceededLimit,
     limit_bytes: usize,
+    /// The size that the reservation would have had. A caller adds any other memory that it holds for the same work.
+    pub needed_bytes: usize,
     /// Whether the reservation exceeds the share even on an idle node, so that a retry cannot succeed.
     pub is_too_large: bool,
 }
@@ -315,6 +317,7 @@ impl Reservation {
                 share: self.share,
                 limit: ExceededLimit::Quota,
                 limit_bytes: quota_bytes(),
+                needed_bytes: bytes,
                 is_too_large: false,
             });
         }
@@ -372,6 +375,7 @@ impl Reservation {
             share: self.share,
             limit: ExceededLimit::Share,
             limit_bytes: self.pool.share_limit(self.share),
+            needed_bytes: bytes,
             is_too_large: bytes > self.pool.large_reservation_limit(self.share),
         }
     }

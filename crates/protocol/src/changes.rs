@@ -163,6 +163,9 @@ impl ChangeGroup {
     /// Decodes the tables and changes that remain in `encoded` after [`Self::decode_header`]. `needs_values` is called
     /// with each table's name. If it returns false, the row values of that table are skipped.
     ///
+    /// Stops before the next change once the decoded changes occupy `change_bytes_max` bytes of memory. The tables
+    /// precede the changes, so a limit of 0 decodes only the tables. Another call continues with the rest of `encoded`.
+    ///
     /// Before decoding each table, change or value, calls `reserve` with the number of bytes of memory that the decoded
     /// item needs.
     ///
@@ -173,11 +176,15 @@ impl ChangeGroup {
         &mut self,
         encoded: &mut impl Buf,
         needs_values: impl Fn(&str) -> bool,
+        change_bytes_max: usize,
         mut reserve: impl FnMut(usize) -> bool,
     ) -> Result<(), ChangeDecodeError> {
         let mut reserve = |bytes| reserve(bytes).then_some(()).ok_or(ChangeDecodeError::TooLarge);
-        let mut selected = Vec::new();
-        while encoded.has_remaining() {
+        let mut selected: Vec<bool> = self.tables.iter().map(|table| needs_values(&table.name)).collect();
+        let mut change_bytes = 0;
+        while let Some(key) = encoded.chunk().first()
+            && (u32::from(key >> 3) != CHANGES_TAG || change_bytes < change_bytes_max)
+        {
             let (tag, _) = encoding::decode_key(encoded)?;
             let mut field = take_length_delimited(encoded)?;
             match tag {
@@ -188,7 +195,10 @@ impl ChangeGroup {
                     selected.push(needs_values(&table.name));
                     self.tables.push(table);
                 }
-                CHANGES_TAG => self.changes.push(decode_change(&mut field, &selected, &mut reserve)?),
+                CHANGES_TAG => self.changes.push(decode_change(&mut field, &selected, &mut |bytes| {
+                    change_bytes += bytes;
+                    reserve(bytes)
+                })?),
                 _ => field.advance(field.remaining()),
             }
         }

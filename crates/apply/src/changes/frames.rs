@@ -7,6 +7,7 @@ use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
+use std::sync::Arc;
 
 use bytes::Buf;
 use protocol::changes::ChangeGroup;
@@ -20,7 +21,7 @@ const FRAME_OVERHEAD_BYTES: usize = 8;
 
 /// Reads frames from a byte range of a file. Its [`Buf`] implementation exposes the unconsumed part of that range.
 pub(super) struct FrameReader {
-    file: File,
+    pub(super) file: Arc<File>,
     /// The file offsets that have not been read into `buffer` yet.
     unread: Range<u64>,
     buffer: Vec<u8>,
@@ -38,9 +39,9 @@ pub(super) type GroupBytes<'f> = bytes::buf::Take<&'f mut FrameReader>;
 
 impl FrameReader {
     /// Creates a reader for `range`, which must start at a frame boundary.
-    pub(super) fn new(file: File, range: Range<u64>) -> Self {
+    pub(super) fn new(file: impl Into<Arc<File>>, range: Range<u64>) -> Self {
         Self {
-            file,
+            file: file.into(),
             unread: range,
             buffer: Vec::new(),
             consumed: 0,
@@ -49,7 +50,19 @@ impl FrameReader {
         }
     }
 
-    /// Returns the file offset of the next frame.
+    /// Passes a range within a frame to `decode`. The frame's hash must have been verified by [`Self::read`].
+    pub(super) fn read_again<T>(
+        file: &Arc<File>,
+        range: Range<u64>,
+        decode: impl FnOnce(&mut Self) -> T,
+    ) -> io::Result<T> {
+        let mut reader = Self::new(Arc::clone(file), range);
+        reader.fill_buffer();
+        let decoded = decode(&mut reader);
+        reader.failure.map_or(Ok(decoded), Err)
+    }
+
+    /// Returns the file offset of the next unconsumed byte. Between calls of [`Self::read`], a frame starts there.
     pub(super) fn offset(&self) -> u64 {
         self.unread.start - (self.buffer.len() - self.consumed) as u64
     }

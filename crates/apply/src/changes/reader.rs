@@ -1,10 +1,17 @@
 //! Reads the change log in order, for CDC, the change feed and live queries.
 //!
 //! Invariant: a reader decodes one group at a time, and reserves memory from the node's read budget before decoding it.
+//!
+//! A stored group can have 4 MiB, and several times that size as JSON, which is too much for each of many slow clients.
+//! The change feed therefore reads a group in *slices*. The first pass over the frame verifies its hash, and decodes the
+//! first slice. Each later slice is read from the file again, so the reader holds no changes between two slices.
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
+use std::ops::Range;
+use std::sync::Arc;
 
+use bytes::Buf;
 use memory::{Exhausted, Reservation, Share};
 use protocol::changes::{ChangeDecodeError, ChangeGroup};
 use tokio::sync::watch;
@@ -52,7 +59,22 @@ pub struct ChangeReader {
     cursor: Option<(Segment, u64)>,
     /// A frame reader that is positioned at `cursor`. `None` until the file is opened.
     frames: Option<FrameReader>,
+    /// See [`Self::in_slices`].
+    slice_bytes_max: usize,
+    /// The rest of the group that precedes `cursor`, if only some of its slices have been returned.
+    unfinished: Option<UnfinishedGroup>,
     bytes_read: u64,
+}
+
+/// A verified group whose changes have not all been returned.
+#[derive(Clone)]
+struct UnfinishedGroup {
+    /// The open file remains readable if its segment is deleted or replaced.
+    file: Arc<File>,
+    /// The file offset of the group's header and tables.
+    start: u64,
+    /// The file offsets of the remaining changes.
+    unread: Range<u64>,
 }
 
 impl ChangeLog {
@@ -65,12 +87,21 @@ impl ChangeLog {
             position: after,
             cursor: last.filter(|last| last.through <= after).map(|last| (last, last.bytes)),
             frames: None,
+            slice_bytes_max: usize::MAX,
+            unfinished: None,
             bytes_read: 0,
         }
     }
 }
 
 impl ChangeReader {
+    /// Makes the reader split a stored group into groups that occupy about `bytes_max` bytes of memory each. A single
+    /// change is never split.
+    pub fn in_slices(mut self, bytes_max: usize) -> Self {
+        self.slice_bytes_max = bytes_max.max(1);
+        self
+    }
+
     /// Returns the index of the last entry whose changes have been returned in full.
     pub fn position(&self) -> u64 {
         self.position
@@ -96,8 +127,13 @@ impl ChangeReader {
             .iter()
             .rev()
             .take_while(|segment| segment.through > self.position);
+        let unfinished = self
+            .unfinished
+            .iter()
+            .map(|group| group.unread.end - group.unread.start);
         unread
             .map(|segment| segment.bytes.saturating_sub(self.offset_in(segment).unwrap_or(0)))
+            .chain(unfinished)
             .sum()
     }
 
@@ -114,6 +150,7 @@ impl ChangeReader {
         self.position = last.through;
         self.cursor = Some((last, last.bytes));
         self.frames = None;
+        self.unfinished = None;
         true
     }
 
@@ -121,8 +158,8 @@ impl ChangeReader {
     ///
     /// # Errors
     ///
-    /// Returns an I/O error, or [`ErrorKind::OutOfMemory`] if the decoded changes do not fit in [`Share::Results`]. The
-    /// next call retries the same changes.
+    /// Returns an I/O error, [`ErrorKind::OutOfMemory`] if the decoded changes are too large for [`Share::Results`], or
+    /// [`ErrorKind::ResourceBusy`] if other work occupies that share. The next call retries the same changes.
     pub fn read_next(&mut self, selection: &impl ChangeSelection) -> io::Result<Option<ChangeItem>> {
         self.encode_next(selection, Ok)
     }
@@ -137,16 +174,18 @@ impl ChangeReader {
     ) -> io::Result<Option<T>> {
         let position = self.position;
         let cursor = self.cursor;
+        let unfinished = self.unfinished.clone();
         let mut memory = Reservation::new(Share::Results);
         let Some(item) = self.read_item(selection, &mut memory)? else {
             return Ok(None);
         };
         let (ChangeItem::Gap { to: index, .. } | ChangeItem::Group(ChangeGroup { index, .. })) = item;
-        encode(item).map(Some).map_err(|_| {
+        encode(item).map(Some).map_err(|denial| {
             self.position = position;
             self.cursor = cursor;
+            self.unfinished = unfinished;
             self.frames = None;
-            out_of_memory_error(index)
+            out_of_memory_error(index, memory.bytes() + denial.needed_bytes)
         })
     }
 
@@ -155,6 +194,9 @@ impl ChangeReader {
         selection: &impl ChangeSelection,
         memory: &mut Reservation,
     ) -> io::Result<Option<ChangeItem>> {
+        if let Some(unfinished) = self.unfinished.clone() {
+            return self.read_later_slice(unfinished, selection, memory);
+        }
         loop {
             let (segment, next) = {
                 let segments = self.log.0.segments.lock();
@@ -202,21 +244,22 @@ impl ChangeReader {
         };
         frames.extend_to(segment.bytes);
         let start = frames.offset();
-        let mut index = 0;
+        let file = Arc::clone(&frames.file);
         let decoded = frames.read(|bytes| {
-            let mut group = ChangeGroup::decode_header(bytes)?;
-            index = group.index;
-            if index > self.position {
+            let start = bytes.get_ref().offset();
+            let end = start + bytes.remaining() as u64;
+            let mut group = ChangeGroup::decode_header(bytes).map_err(|_| SliceError::Corrupt)?;
+            if group.index > self.position {
                 memory.resize(0);
-                let mut reserve = |more| memory.try_grow(more).is_ok();
-                group.decode_changes(bytes, |table| selection.needs_values(table), &mut reserve)?;
+                decode_slice(&mut group, bytes, selection, self.slice_bytes_max, memory)?;
             }
-            Ok(group)
+            let unread = bytes.get_ref().offset()..end;
+            Ok((group, UnfinishedGroup { file, start, unread }))
         });
-        let group = match decoded? {
-            Some(Ok(group)) => group,
-            Some(Err(ChangeDecodeError::TooLarge)) => return Err(out_of_memory_error(index)),
-            Some(Err(ChangeDecodeError::Corrupt)) | None => {
+        let (group, rest) = match decoded? {
+            Some(Ok(decoded)) => decoded,
+            Some(Err(SliceError::Memory(error))) => return Err(error),
+            Some(Err(SliceError::Corrupt)) | None => {
                 warn!(file = %path().display(), "change log segment is corrupt; the change feed will have a gap");
                 // Frame boundaries are unknown after a corrupt frame, so report the rest of the segment as a gap.
                 self.cursor = Some((segment, segment.bytes));
@@ -234,18 +277,88 @@ impl ChangeReader {
         if group.index <= self.position {
             return Ok(None);
         }
+        Ok(self.finish_slice(group, rest))
+    }
+
+    fn read_later_slice(
+        &mut self,
+        mut rest: UnfinishedGroup,
+        selection: &impl ChangeSelection,
+        memory: &mut Reservation,
+    ) -> io::Result<Option<ChangeItem>> {
+        let mut group = FrameReader::read_again(&rest.file, rest.start..rest.unread.end, |bytes| {
+            let mut group = ChangeGroup::decode_header(bytes).map_err(|_| SliceError::Corrupt)?;
+            decode_slice(&mut group, bytes, selection, 0, memory).map(|()| group)
+        })??;
+        let slice_end = FrameReader::read_again(&rest.file, rest.unread.clone(), |bytes| {
+            decode_slice(&mut group, bytes, selection, self.slice_bytes_max, memory).map(|()| bytes.offset())
+        })??;
+        self.bytes_read += slice_end - rest.unread.start;
+        rest.unread.start = slice_end;
+        Ok(self.finish_slice(group, rest))
+    }
+
+    /// Advances past the changes in `group`, and returns it unless it is empty.
+    fn finish_slice(&mut self, mut group: ChangeGroup, rest: UnfinishedGroup) -> Option<ChangeItem> {
+        self.unfinished = (!rest.unread.is_empty()).then_some(rest);
+        group.has_more |= self.unfinished.is_some();
         if !group.has_more {
             self.position = group.index;
         }
         let has_content = group.is_reset || !group.changes.is_empty();
-        Ok(has_content.then_some(ChangeItem::Group(group)))
+        has_content.then_some(ChangeItem::Group(group))
     }
 }
 
-fn out_of_memory_error(index: u64) -> io::Error {
+enum SliceError {
+    Corrupt,
+    Memory(io::Error),
+}
+
+impl From<SliceError> for io::Error {
+    fn from(error: SliceError) -> Self {
+        match error {
+            SliceError::Corrupt => Self::new(
+                ErrorKind::InvalidData,
+                "the change log is corrupt; reconnect to continue",
+            ),
+            SliceError::Memory(error) => error,
+        }
+    }
+}
+
+/// Calls [`ChangeGroup::decode_changes`], and adds the memory for the result to `memory`.
+fn decode_slice(
+    group: &mut ChangeGroup,
+    bytes: &mut impl Buf,
+    selection: &impl ChangeSelection,
+    bytes_max: usize,
+    memory: &mut Reservation,
+) -> Result<(), SliceError> {
+    let mut needed_bytes = memory.bytes();
+    let reserve = |more| {
+        needed_bytes += more;
+        memory.try_resize(needed_bytes).is_ok()
+    };
+    match group.decode_changes(bytes, |table| selection.needs_values(table), bytes_max, reserve) {
+        Ok(()) => Ok(()),
+        Err(ChangeDecodeError::Corrupt) => Err(SliceError::Corrupt),
+        Err(ChangeDecodeError::TooLarge) => Err(SliceError::Memory(out_of_memory_error(group.index, needed_bytes))),
+    }
+}
+
+/// Returns the error for changes that were denied memory after their need had grown to `needed_bytes`.
+fn out_of_memory_error(index: u64, needed_bytes: usize) -> io::Error {
+    // Changes that can never fit are denied before they have the whole share, because other requests use some of it.
+    let is_too_large = needed_bytes > Share::Results.reservation_max() / 8 * 7;
     let message = format!(
         "the changes of entry {index} need more memory than this node has left for results; request the changes \
          without row values, or give the node more memory"
     );
-    io::Error::new(ErrorKind::OutOfMemory, message)
+    let kind = if is_too_large {
+        ErrorKind::OutOfMemory
+    } else {
+        ErrorKind::ResourceBusy
+    };
+    io::Error::new(kind, message)
 }

@@ -6,6 +6,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
+use std::io::{self, ErrorKind};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -14,7 +15,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderMap, HeaderValue};
 use hyper::{Method, StatusCode};
-use memory::{OutputBuffer, Share};
+use memory::OutputBuffer;
 use service::changes::{ChangeItem, ChangeReader, EventId};
 use service::changes::{StreamCondition, open_change_reader};
 use service::read::{CHUNK_BYTES, INLINE_BYTES_MAX, run_cpu_bound};
@@ -29,7 +30,7 @@ use crate::endpoint::PathMatch::Exactly;
 use crate::endpoint::RouteHandler::{Always, Open};
 use crate::endpoint::{ApiRoute, GET, GET_POST, HandlerResult, POST, json_route, sql};
 use crate::failure;
-use crate::json::changes::{CellFormat, ChangeView, FeedEncoder, FeedMessage};
+use crate::json::changes::{CellFormat, ChangeView, FeedEncoder, FeedMessage, Framing};
 use crate::live::{MessageSource, Subscription};
 use crate::request::{ApiRequest, Params};
 use crate::response::ApiResponse;
@@ -66,6 +67,12 @@ const BATCH_DELAY: Duration = Duration::from_millis(5);
 /// A stream yields to other streams after reading this many bytes of changes, even if the changes produced no messages.
 const TIME_SLICE_BYTES: u64 = 1024 * 1024;
 
+/// The memory for the changes that a stream decodes at a time. Their JSON is up to about four times as large.
+const SLICE_BYTES: usize = 256 * 1024;
+
+/// How long a stream waits if other requests occupy the memory that its next changes need.
+const MEMORY_RETRY_DELAY: Duration = Duration::from_millis(200);
+
 /// The reconnection delay for a browser's `EventSource`.
 const RECONNECT_DELAY_MS: u32 = 1000;
 
@@ -93,7 +100,8 @@ async fn handle_changes(request: &mut ApiRequest, service: &Service) -> HandlerR
     };
     let mut source = ChangeSource {
         state: Arc::clone(&request.state),
-        reader,
+        sent_position: reader.position(),
+        reader: reader.in_slices(SLICE_BYTES),
         cluster,
         tables: parse_tables(&request.params),
         has_ticket: parse_ticket(request).is_some(),
@@ -275,6 +283,8 @@ struct ChangeSource {
     state: Arc<ApiState>,
     reader: ChangeReader,
     cluster: u64,
+    /// The log index in the last event ID that was sent.
+    sent_position: u64,
     /// The tables that the client requested, in lowercase; empty means all tables.
     tables: BTreeSet<String>,
     /// A ticket's holder receives no schema changes, because their SQL can describe other tables.
@@ -285,35 +295,37 @@ struct ChangeSource {
 }
 
 impl ChangeSource {
-    /// Reads the next changes and returns their messages. Stops once `bytes_max` bytes have been read from disk or
-    /// [`CHUNK_BYTES`] bytes of messages are ready, but never in the middle of a `ChangeGroup` (a batch of changes from
-    /// one log entry).
-    fn read_messages(&mut self, bytes_max: u64) -> Result<Vec<FeedMessage>, String> {
-        let mut messages = Vec::new();
-        let mut bytes = 0;
+    /// Reads the next changes and renders their messages. Stops once `bytes_max` bytes have been read from disk or
+    /// [`CHUNK_BYTES`] bytes of messages are ready, but never in the middle of a slice.
+    fn read_chunk(&mut self, bytes_max: u64, framing: Framing) -> io::Result<Bytes> {
+        let mut chunk = OutputBuffer::default();
         let until = self.reader.bytes_read() + bytes_max;
-        while bytes < CHUNK_BYTES && self.reader.bytes_read() < until {
-            let selection = Arc::clone(&self.feed.view);
-            let encode = |item| match item {
-                ChangeItem::Group(group) => self.feed.encode_group(&group),
-                ChangeItem::Gap { from, to } => Ok(vec![self.feed.encode_gap(from, to)]),
+        while chunk.len() < CHUNK_BYTES && self.reader.bytes_read() < until {
+            // The encoder's part numbers must not advance unless the messages fit in the chunk.
+            let mut feed = self.feed.clone();
+            let render = |item| {
+                let messages = match item {
+                    ChangeItem::Group(group) => feed.encode_group(&group)?,
+                    ChangeItem::Gap { from, to } => vec![feed.encode_gap(from, to)],
+                };
+                framing.try_render(&messages, Some(self.cluster), &mut chunk)?;
+                Ok(messages.last().and_then(|message| message.resumes_after))
             };
-            let more = match self.reader.encode_next(&*selection, encode) {
-                Ok(Some(more)) => more,
+            match self.reader.encode_next(&*self.feed.view, render) {
+                Ok(Some(resumes_after)) => self.sent_position = resumes_after.unwrap_or(self.sent_position),
                 Ok(None) => break,
                 // Deliver the messages that precede the error first.
-                Err(_) if !messages.is_empty() => break,
-                Err(error) => return Err(format!("could not read row changes: {error}")),
-            };
-            bytes += more.iter().map(|message| message.json.len()).sum::<usize>();
-            messages.extend(more);
+                Err(_) if !chunk.is_empty() => break,
+                Err(error) => return Err(error),
+            }
+            self.feed = feed;
         }
-        Ok(messages)
+        Ok(chunk.take())
     }
 }
 
 impl MessageSource for ChangeSource {
-    async fn next(&mut self) -> Result<Vec<FeedMessage>, String> {
+    async fn next(&mut self, framing: Framing) -> Result<Bytes, String> {
         loop {
             let backlog = self.reader.backlog_bytes();
             let state = Arc::clone(&self.state);
@@ -324,10 +336,17 @@ impl MessageSource for ChangeSource {
             } else {
                 None
             };
-            let messages = run_cpu_bound(backlog, || self.read_messages(backlog.clamp(1, TIME_SLICE_BYTES)))?;
+            let chunk = run_cpu_bound(backlog, || self.read_chunk(backlog.clamp(1, TIME_SLICE_BYTES), framing));
             drop(backlog_guard);
-            if !messages.is_empty() {
-                return Ok(messages);
+            match chunk {
+                Ok(chunk) if chunk.is_empty() => {}
+                Ok(chunk) => return Ok(chunk),
+                // A waiting stream holds no memory, so streams cannot block each other.
+                Err(error) if error.kind() == ErrorKind::ResourceBusy => {
+                    tokio::time::sleep(MEMORY_RETRY_DELAY).await;
+                    continue;
+                }
+                Err(error) => return Err(format!("could not read row changes: {error}")),
             }
             if backlog > INLINE_BYTES_MAX {
                 tokio::task::yield_now().await;
@@ -338,10 +357,14 @@ impl MessageSource for ChangeSource {
         }
     }
 
-    fn position(&self) -> Option<EventId> {
+    fn heartbeat_id(&mut self) -> Option<EventId> {
+        // A client may commit its copy whenever the ID changes, which must not happen between the parts of a write.
+        if !self.feed.is_inside_entry() {
+            self.sent_position = self.reader.position();
+        }
         Some(EventId {
             cluster: Some(self.cluster),
-            index: self.reader.position(),
+            index: self.sent_position,
         })
     }
 
@@ -370,14 +393,18 @@ fn make_streaming_response(
     condition: StreamCondition,
     source: impl MessageSource,
 ) -> ApiResponse {
-    let is_event_stream = accepts_event_stream(request);
+    let (framing, content_type) = if accepts_event_stream(request) {
+        (Framing::EventStream, SSE_CONTENT_TYPE)
+    } else {
+        (Framing::JsonLines, JSON_LINES_CONTENT_TYPE)
+    };
     let open = OpenStream {
         state: Arc::clone(&request.state),
         node: node.clone(),
         condition,
         identity: request.caller.identity.clone(),
         checked_at: request.caller.started_at.into(),
-        is_event_stream,
+        framing,
         has_begun: false,
         source,
     };
@@ -392,11 +419,7 @@ fn make_streaming_response(
     // Prevent nginx from buffering the messages.
     headers.insert("x-accel-buffering", HeaderValue::from_static("no"));
     ApiResponse {
-        content_type: if is_event_stream {
-            SSE_CONTENT_TYPE
-        } else {
-            JSON_LINES_CONTENT_TYPE
-        },
+        content_type,
         payload: ResponseBody::Stream(Box::pin(chunks)).into(),
         ..ApiResponse::empty(StatusCode::OK)
     }
@@ -411,7 +434,7 @@ struct OpenStream<S> {
     identity: CallerIdentity,
     /// When the permission was last checked.
     checked_at: Instant,
-    is_event_stream: bool,
+    framing: Framing,
     has_begun: bool,
     source: S,
 }
@@ -437,7 +460,7 @@ impl<S: MessageSource> OpenStream<S> {
                 // End the stream without an error, which would be final, so that the client reconnects to another node.
                 _ = stopping.wait_for(|is_stopping| *is_stopping) => return None,
                 () = self.condition.wait_until_outdated() => return None,
-                messages = self.source.next() => return Some(match messages.and_then(|messages| self.try_render(&messages)) {
+                chunk = self.source.next(self.framing) => return Some(match chunk {
                     Ok(chunk) => (chunk, true),
                     Err(error) => (self.render_error(&error), false),
                 }),
@@ -468,46 +491,14 @@ impl<S: MessageSource> OpenStream<S> {
         }
     }
 
-    /// Formats messages for sending, or fails if the formatted chunk does not fit in memory.
-    /// Without this check, many stalled clients could each keep a large chunk in memory.
-    fn try_render(&self, messages: &[FeedMessage]) -> Result<Bytes, String> {
-        let bytes = messages.iter().map(|message| message.json.len() as u64).sum::<u64>();
-        // Rendering only copies bytes, which is an estimated 100 times faster than encoding JSON. Divide the size by
-        // 100, so that `run_cpu_bound` does not treat this cheap work as long-running.
-        let mut chunk = OutputBuffer::new(Share::Results, CHUNK_BYTES.min(bytes as usize + 64));
-        chunk.begin_attempt();
-        run_cpu_bound(bytes / 100, || self.render(messages, &mut chunk));
-        chunk.end_attempt().map_err(|denial| denial.to_string())?;
-        Ok(chunk.take())
-    }
-
-    fn render(&self, messages: &[FeedMessage], bytes: &mut OutputBuffer) {
-        let position = self.source.position();
-        for message in messages {
-            let id = position
-                .zip(message.resumes_after)
-                .map(|(id, index)| EventId { index, ..id });
-            let (head, json) = match (id, self.is_event_stream) {
-                (Some(id), true) => (format!("id: {id}\ndata: "), &message.json[..]),
-                // A change feed message is a non-empty JSON object. Insert the ID as its first field.
-                (Some(id), false) => (format!("{{\"id\":\"{id}\","), &message.json[1..]),
-                (None, true) => ("data: ".to_owned(), &message.json[..]),
-                (None, false) => (String::new(), &message.json[..]),
-            };
-            bytes.extend_from_slice(head.as_bytes());
-            bytes.extend_from_slice(json);
-            bytes.extend_from_slice(if self.is_event_stream { b"\n\n" } else { b"\n" });
-        }
-    }
-
     /// Returns a heartbeat, which carries no message but includes the position from which the client can resume, if
     /// there is one.
-    fn render_heartbeat(&self) -> Vec<u8> {
-        match (self.source.position(), self.is_event_stream) {
-            (Some(id), true) => format!("retry: {RECONNECT_DELAY_MS}\nid: {id}\n\n").into_bytes(),
-            (Some(id), false) => format!("{{\"id\":\"{id}\",\"through\":{}}}\n", id.index).into_bytes(),
-            (None, true) => format!("retry: {RECONNECT_DELAY_MS}\n\n").into_bytes(),
-            (None, false) => b"\n".to_vec(),
+    fn render_heartbeat(&mut self) -> Vec<u8> {
+        match (self.source.heartbeat_id(), self.framing) {
+            (Some(id), Framing::EventStream) => format!("retry: {RECONNECT_DELAY_MS}\nid: {id}\n\n").into_bytes(),
+            (Some(id), Framing::JsonLines) => format!("{{\"id\":\"{id}\",\"through\":{}}}\n", id.index).into_bytes(),
+            (None, Framing::EventStream) => format!("retry: {RECONNECT_DELAY_MS}\n\n").into_bytes(),
+            (None, Framing::JsonLines) => b"\n".to_vec(),
         }
     }
 
@@ -517,7 +508,7 @@ impl<S: MessageSource> OpenStream<S> {
             resumes_after: None,
         };
         let mut chunk = OutputBuffer::default();
-        self.render(&[message], &mut chunk);
+        self.framing.render(&[message], None, &mut chunk);
         chunk.take()
     }
 }

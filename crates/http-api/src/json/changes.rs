@@ -13,11 +13,12 @@ use std::sync::Arc;
 
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use memory::Exhausted;
+use memory::{Exhausted, OutputBuffer};
 use protocol::changes::{Change, ChangeGroup, ChangeKind};
 use protocol::request::Cell;
 use protocol::rows::CellRef;
-use service::changes::ChangeSelection;
+use service::changes::{ChangeSelection, EventId};
+use service::read::run_cpu_bound;
 
 use crate::json::results::{ResponseStyle, push_stored_real};
 use crate::json::writer::{self, JsonWriter, Pretty};
@@ -112,7 +113,64 @@ pub struct FeedMessage {
     pub resumes_after: Option<u64>,
 }
 
+/// How a stream delimits its messages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Framing {
+    /// Server-Sent Events.
+    EventStream,
+    /// One JSON object per line.
+    JsonLines,
+}
+
+impl Framing {
+    /// Like [`Self::render`], but leaves `chunk` unchanged if the messages do not fit in memory. Without this check,
+    /// many stalled clients could each keep a large chunk in memory.
+    pub fn try_render(
+        self,
+        messages: &[FeedMessage],
+        cluster: Option<u64>,
+        chunk: &mut OutputBuffer,
+    ) -> Result<(), Exhausted> {
+        chunk.begin_attempt();
+        // Rendering only copies bytes, which is an estimated 100 times faster than encoding JSON. Divide the size by
+        // 100, so that `run_cpu_bound` does not treat this cheap work as long-running.
+        run_cpu_bound(json_bytes(messages) as u64 / 100, || {
+            self.render(messages, cluster, chunk)
+        });
+        chunk
+            .end_attempt()
+            .map_err(|denial| add_held_messages(denial, messages))
+    }
+
+    /// Appends `messages` to `chunk`. `cluster` is the cluster ID for their event IDs.
+    pub fn render(self, messages: &[FeedMessage], cluster: Option<u64>, chunk: &mut OutputBuffer) {
+        for message in messages {
+            let id = message.resumes_after.map(|index| EventId { cluster, index });
+            let (head, json) = match (id, self) {
+                (Some(id), Self::EventStream) => (format!("id: {id}\ndata: "), &message.json[..]),
+                // A change feed message is a non-empty JSON object. Insert the ID as its first field.
+                (Some(id), Self::JsonLines) => (format!("{{\"id\":\"{id}\","), &message.json[1..]),
+                (None, Self::EventStream) => ("data: ".to_owned(), &message.json[..]),
+                (None, Self::JsonLines) => (String::new(), &message.json[..]),
+            };
+            chunk.extend_from_slice(head.as_bytes());
+            chunk.extend_from_slice(json);
+            chunk.extend_from_slice(if self == Self::EventStream { b"\n\n" } else { b"\n" });
+        }
+    }
+}
+
+fn json_bytes(messages: &[FeedMessage]) -> usize {
+    messages.iter().map(|message| message.json.len()).sum()
+}
+
+fn add_held_messages(mut denial: Exhausted, messages: &[FeedMessage]) -> Exhausted {
+    denial.needed_bytes += json_bytes(messages);
+    denial
+}
+
 /// Converts captured changes ([`ChangeGroup`]s) into the messages of one client's change feed.
+#[derive(Clone)]
 pub struct FeedEncoder {
     /// The changes that the client sees.
     pub view: Arc<ChangeView>,
@@ -262,6 +320,11 @@ impl FeedEncoder {
         }
     }
 
+    /// Returns whether the client has received some messages of a log entry, but not its last message.
+    pub fn is_inside_entry(&self) -> bool {
+        self.parts.count > 0
+    }
+
     /// Returns a message that reports that the changes of log entries `from` through `to` are no longer retained.
     pub fn encode_gap(&mut self, from: u64, to: u64) -> FeedMessage {
         self.parts = PartCounter::default();
@@ -311,7 +374,8 @@ impl FeedEncoder {
             let is_last = position + 1 == count && !group.has_more;
             let mut json = JsonWriter::new(Pretty::No);
             json.begin_object();
-            json.try_write(|json| self.write_content(json, group, &content))?;
+            json.try_write(|json| self.write_content(json, group, &content))
+                .map_err(|denial| add_held_messages(denial, &messages))?;
             parts.write_next_part_number(&mut json, is_last);
             json.end_object();
             messages.push(FeedMessage {

@@ -63,7 +63,7 @@ fn decode_with_memory_limit(
 ) -> Result<ChangeGroup, ChangeDecodeError> {
     let mut group = ChangeGroup::decode_header(&mut encoded)?;
     let reserve = |bytes| bytes_left.checked_sub(bytes).map(|rest| bytes_left = rest).is_some();
-    group.decode_changes(&mut encoded, needs_values, reserve)?;
+    group.decode_changes(&mut encoded, needs_values, usize::MAX, reserve)?;
     Ok(group)
 }
 

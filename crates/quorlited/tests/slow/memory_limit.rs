@@ -1,6 +1,6 @@
 //! Tests the memory budget of a node that is started with `-memory-limit`.
 
-use std::io::Write as _;
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use test_wait::TEST_TIMEOUT;
 
 use crate::support::server::{assert_same_content, temp_data_dir};
+use crate::support::streams::JsonLineStream;
 
 const MB: usize = 1 << 20;
 
@@ -185,6 +186,104 @@ async fn parameters_of_subscriptions_are_counted_until_the_subscriptions_end() {
     assert_eq!(statuses, [200, 200, 503]);
     drop(streams);
     wait_for_memory_usage(&server, "subscriptions", |used| used == 0).await;
+}
+
+/// Returns a statement that inserts `count` rows into `t`. The expression `value` can use the row number `i`.
+fn make_bulk_insert(count: usize, value: &str) -> String {
+    format!("WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<{count}) INSERT INTO t SELECT {value} FROM n")
+}
+
+#[tokio::test]
+async fn live_query_is_rejected_at_once_unless_its_update_fits() {
+    let (server, _temp_dir) = start_with_limit(128, &[]).await;
+    execute_ok(&server, &make_bulk_insert(3000, "printf('%01000d', i)")).await;
+    let target = |rows: usize| format!("/db/subscribe?q=SELECT+a+FROM+t+LIMIT+{rows}");
+    let assert_rejected = |rows| {
+        let mut stream = send_raw(&server, &Request::get(&target(rows)).encode());
+        let head = Response::read_head(&mut stream).unwrap();
+        assert!(
+            head.headers.get("Transfer-Encoding").is_none(),
+            "{rows} rows were accepted"
+        );
+        let error = std::io::read_to_string(head.body_reader(stream).unwrap()).unwrap();
+        assert!(error.contains("select fewer rows"), "{error}");
+    };
+    assert_rejected(3000);
+    wait_for_memory_usage(&server, "subscriptions", |used| used == 0).await;
+    let mut live = JsonLineStream::open(&server, &target(2000)).await;
+    assert_eq!(live.next().await["rows"].as_array().unwrap().len(), 2000);
+    // This result fits beside the first one, but its update does not.
+    assert_rejected(1500);
+    wait_for_memory_usage(&server, "subscriptions", |used| used < 3 * MB).await;
+    execute_ok(&server, "UPDATE t SET a = 'changed' WHERE rowid = 1").await;
+    assert_eq!(live.next().await["added"], json!([["changed"]]));
+}
+
+/// Opens a change feed, and returns all of its messages, including the heartbeats. Only the iterator reads the socket.
+fn open_feed(server: &TestServer, parameters: &str) -> impl Iterator<Item = Value> + use<> {
+    let mut stream = send_raw(server, &Request::get(&format!("/db/changes?{parameters}")).encode());
+    let head = Response::read_head(&mut stream).unwrap();
+    let lines = BufReader::new(head.body_reader(stream).unwrap()).lines();
+    lines.map(|line| serde_json::from_str(&line.unwrap()).unwrap())
+}
+
+/// Checks that `messages` are the numbered parts of one write, which inserts the rows 1 to `count` in order.
+fn assert_complete_insert(messages: impl Iterator<Item = Value>, count: u64) {
+    let mut row_ids = Vec::new();
+    for (message, part) in messages.filter(|message| message["through"].is_null()).zip(1..) {
+        assert_eq!(message["part"], part, "{}", message["error"]);
+        let events = message["events"].as_array().unwrap();
+        row_ids.extend(events.iter().map(|event| event["new_row_id"].as_u64().unwrap()));
+        assert_eq!(message["id"].is_string(), message["last"] == true);
+        if message["last"] == true {
+            break;
+        }
+    }
+    assert_eq!(row_ids, Vec::from_iter(1..=count));
+}
+
+#[tokio::test]
+async fn change_feed_delivers_a_bulk_insert_of_embeddings() {
+    let (server, _temp_dir) = start_with_limit(128, &[]).await;
+    let feed = open_feed(&server, "stored_values");
+    execute_ok(&server, &make_bulk_insert(1500, "randomblob(3072)")).await;
+    assert_complete_insert(feed, 1500);
+}
+
+#[tokio::test]
+async fn change_feed_waits_in_the_middle_of_a_write_while_memory_is_short() {
+    let (server, _temp_dir) = start_with_limit(128, &[]).await;
+    execute_ok(&server, "CREATE TABLE hidden(a)").await;
+    let mut feed = open_feed(&server, "tables=t");
+    let first_id = feed.next().unwrap()["id"].clone();
+    // The first write advances the stream's position without a message. The second exceeds the socket buffers.
+    execute_ok(&server, "INSERT INTO hidden VALUES(1)").await;
+    execute_ok(&server, &make_bulk_insert(16, "hex(zeroblob(1000000))")).await;
+    wait_for_memory_usage(&server, "results", |used| used > MB).await;
+
+    let query = Request::get("/db/query?q=SELECT+randomblob(1000000)+FROM+t,t+u").encode();
+    let mut stalled_reads = Vec::new();
+    let used = async || server.get("/status?key=memory.shares.results.used").await.json();
+    let mut messages = Vec::new();
+    let heartbeat = loop {
+        // Also occupy the memory that the stream has released in the meantime.
+        while used().await.as_u64().unwrap() < 22 * MB as u64 {
+            let mut stream = send_raw(&server, &query);
+            read_status(&mut stream);
+            stalled_reads.push(stream);
+        }
+        let message = feed.next().unwrap();
+        assert!(message["error"].is_null(), "{message}");
+        assert!(message["last"].is_null(), "the stream should have run out of memory");
+        if message["through"].is_u64() && !messages.is_empty() {
+            break message;
+        }
+        messages.push(message);
+    };
+    // A new ID would make a client commit half of the write.
+    assert_eq!(heartbeat["id"], first_id);
+    drop(stalled_reads);
+    assert_complete_insert(messages.into_iter().chain(feed), 16);
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 
+use memory::Share;
 use protocol::changes::{Change, ChangeGroup, ChangeKind};
 use protocol::entry::{CommandAction, SettingsChange};
 use protocol::request::{Cell, Value};
@@ -14,7 +15,7 @@ use sqlite::storage::disk::{FaultAction, FileFaults};
 
 use super::{Entry, Fixture, command_entry, make_execute_request, make_write_entry};
 use crate::applier::ApplierParts;
-use crate::changes::reader::{ChangeItem, ChangeSelection};
+use crate::changes::reader::{ChangeItem, ChangeReader, ChangeSelection};
 use crate::changes::{ChangeLimits, ChangeLog};
 use crate::checkpoint::CheckpointOptions;
 
@@ -531,4 +532,63 @@ async fn segment_from_the_future_ages_from_when_it_is_noticed() {
     fixture.log.trim(NOW_US);
     assert_eq!(fixture.log.starts_after(), 2);
     assert!(fixture.log.needs_rotation(NOW_US));
+}
+
+fn read_groups(reader: &mut ChangeReader) -> Vec<ChangeGroup> {
+    let items = std::iter::from_fn(|| reader.read_next(&AllChangesWithValues).unwrap());
+    let groups = items.map(|item| match item {
+        ChangeItem::Group(group) => group,
+        ChangeItem::Gap { .. } => panic!("{item:?}"),
+    });
+    groups.collect()
+}
+
+#[test]
+fn slices_add_up_to_the_stored_group_despite_failures_and_retention() {
+    let mut fixture = CaptureFixture::new();
+    let statements = [
+        "WITH n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<500) INSERT INTO t SELECT randomblob(i) FROM n",
+        "CREATE TABLE u(b, c)",
+        "INSERT INTO u SELECT rowid, a FROM t",
+    ];
+    fixture.apply(&[make_write_entry(3, make_execute_request(&statements))]);
+    let [whole] = &read_groups(&mut fixture.log.read_after(2))[..] else {
+        panic!("the entry should be stored as one group");
+    };
+    let mut reader = fixture.log.read_after(2).in_slices(10_000);
+    let mut changes = Vec::new();
+    while reader.position() < 3 {
+        assert!(reader.backlog_bytes() > 0);
+        let deny = |_| Share::Results.reserve(usize::MAX / 2);
+        reader.encode_next(&AllChangesWithValues, deny).unwrap_err();
+        let Some(ChangeItem::Group(slice)) = reader.read_next(&AllChangesWithValues).unwrap() else {
+            panic!("a slice is missing after {} changes", changes.len());
+        };
+        assert!((1..50).contains(&slice.changes.len()), "{}", slice.changes.len());
+        assert_eq!((slice.index, slice.clock_us), (3, whole.clock_us));
+        assert_eq!(slice.tables, whole.tables);
+        changes.extend(slice.changes);
+        assert_eq!(slice.has_more, changes.len() < whole.changes.len());
+        if fixture.dir.exists() {
+            std::fs::remove_dir_all(&fixture.dir).unwrap();
+        }
+    }
+    assert_eq!(changes, whole.changes);
+    assert_eq!(read_groups(&mut reader), []);
+}
+
+#[test]
+fn no_slice_of_a_corrupt_group_is_returned() {
+    let mut fixture = CaptureFixture::new();
+    fixture.apply(&[make_insert_entry(3, 400)]);
+    let mut files = std::fs::read_dir(&fixture.dir)
+        .unwrap()
+        .map(|file| file.unwrap().path());
+    let path = files.find(|path| path.metadata().unwrap().len() > 2000).unwrap();
+    let mut bytes = std::fs::read(&path).unwrap();
+    let near_end = bytes.len() - 100;
+    bytes[near_end] ^= 1;
+    std::fs::write(&path, bytes).unwrap();
+    let item = fixture.log.read_after(2).in_slices(1).read_next(&AllChangesWithValues);
+    assert_eq!(item.unwrap(), Some(ChangeItem::Gap { from: 3, to: 3 }));
 }
