@@ -39,6 +39,9 @@ pub use crate::client::upload::Upload;
 pub use client::Member;
 pub use reqwest::{Method, StatusCode};
 
+/// The size of the largest write that any node accepts. A node with little memory has a lower limit.
+pub const WRITE_BYTES_MAX: usize = 64 << 20;
+
 /// Maximum number of redirects per request.
 const REDIRECTS_MAX: usize = 21;
 

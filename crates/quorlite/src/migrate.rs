@@ -21,7 +21,7 @@ use serde::Serialize;
 use crate::arguments::{ConnectionArguments, UsageError, parse_duration};
 use crate::client::{ApiClient, ClientError};
 use crate::migrate::files::Migration;
-use crate::migrate::request::{Batch, Options, query, text_at};
+use crate::migrate::request::{Batch, Options, ReplyNotKept, query, text_at};
 
 const USAGE: &str = "quorlite migrate [OPTIONS] DIRECTORY         apply the pending migrations
        quorlite migrate status [OPTIONS] DIRECTORY  list applied and pending migrations";
@@ -175,14 +175,17 @@ impl Migrator {
     fn apply(&mut self, migration: &Migration) -> anyhow::Result<()> {
         let mut batch = Batch::default();
         let positions = batch.push_migration(migration, &self.options)?;
-        let sent = batch.send(&self.client, "transaction", &self.options);
-        let results = sent.map_err(|error| {
-            let outcome = match error.downcast_ref::<ClientError>() {
-                Some(ClientError::Unauthorized(_)) => "was not applied",
-                _ => "was either applied completely or not at all; run the command again to continue",
-            };
-            error.context(format!("{} {outcome}", migration.name))
-        })?;
+        let results = match batch.send(&self.client, "transaction", &self.options) {
+            Ok(results) => results,
+            // Only the history shows whether all statements have succeeded.
+            Err(error) if error.is::<ReplyNotKept>() => {
+                if is_applied(migration, &self.fetch_history()?)? {
+                    return self.record(&migration.name, "applied", None, None);
+                }
+                bail!("{} was not applied: {error}", migration.name)
+            }
+            Err(error) => return Err(explain_failed_request(migration, error)),
+        };
         match batch.check_results(migration, positions, &results) {
             Ok(seconds) => self.record(&migration.name, "applied", None, Some(seconds)),
             Err(error) => match self.fetch_history() {
@@ -268,6 +271,23 @@ impl Migrator {
         }
         Ok(())
     }
+}
+
+/// Adds the outcome and the next step to the error of a request that has failed as a whole.
+fn explain_failed_request(migration: &Migration, error: anyhow::Error) -> anyhow::Error {
+    let name = &migration.name;
+    let advice = match error.downcast_ref::<ClientError>() {
+        Some(rejection) if rejection.is_too_large() => {
+            "split the file into smaller migrations, or load its rows with .import"
+        }
+        Some(ClientError::Unauthorized(_)) => "connect as a user who may query, write and change the schema",
+        Some(rejection) if !rejection.is_outcome_unknown() => "retry after the cause has been resolved",
+        Some(_) | None => {
+            let outcome = "was either applied completely or not at all; run the command again to continue";
+            return error.context(format!("{name} {outcome}"));
+        }
+    };
+    anyhow::anyhow!("{name} was not applied: {error:#}; {advice}")
 }
 
 /// Returns whether `history` contains `migration`. Fails if the file has changed since it was applied.

@@ -40,6 +40,9 @@ pub enum ClientError {
         /// The server's error message.
         body: String,
     },
+    /// The request was not sent, because no node accepts a write of its size.
+    #[error("the request exceeds the limit of 64 MiB for one write")]
+    WriteTooLarge,
     /// The response comes from a gateway, such as a load balancer, so it does not reveal the outcome of a write.
     #[error("a gateway responded with {0} instead of the server")]
     Gateway(StatusCode),
@@ -125,6 +128,18 @@ impl ClientError {
                 | ClientError::Interrupted
                 | ClientError::Json(_)
                 | ClientError::OutcomeUnknown(_)
+        )
+    }
+
+    /// Returns whether the request was rejected because of its size, and therefore had no effect.
+    pub fn is_too_large(&self) -> bool {
+        matches!(
+            self,
+            ClientError::WriteTooLarge
+                | ClientError::Status {
+                    status: StatusCode::PAYLOAD_TOO_LARGE,
+                    ..
+                }
         )
     }
 

@@ -18,7 +18,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit};
-use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, Upload};
+use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, Upload, WRITE_BYTES_MAX};
 use crate::migrate::files::Migration;
 use crate::syntax::quote_literal;
 
@@ -67,6 +67,11 @@ pub struct StatementResult {
     /// Execution time in seconds.
     pub time: f64,
 }
+
+/// The error for a request that was executed, but whose results the server could not return.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct ReplyNotKept(String);
 
 /// The purpose of a statement, which determines how its error is reported.
 #[derive(Clone, Copy)]
@@ -156,6 +161,10 @@ impl Batch {
         parameters: &str,
         options: &Options,
     ) -> anyhow::Result<Vec<StatementResult>> {
+        // The server closes the connection during a much larger request, which would leave the outcome unknown.
+        if self.statements.iter().map(String::len).sum::<usize>() > WRITE_BYTES_MAX {
+            bail!(ClientError::WriteTooLarge);
+        }
         let body = serde_json::to_vec(&self.statements)?;
         let counter = ProgressCounter::new(Some(body.len() as u64), ProgressUnit::Bytes);
         counter.add(body.len() as u64);
@@ -163,7 +172,7 @@ impl Batch {
         // `timeout` limits how long the request waits, e.g. for another client's migration, and `db_timeout` limits how
         // long its statements run.
         let ms = options.timeout.as_millis().max(1);
-        let path = format!("db/request?{parameters}&timings&timeout={ms}ms&db_timeout={ms}ms");
+        let path = format!("db/request?{parameters}&timings&sqlite_code&timeout={ms}ms&db_timeout={ms}ms");
         let request = OutgoingRequest::post(&path, Upload::json(body)).with_timeout(RequestTimeout::None);
         fetch_results(client, &request)
     }
@@ -238,10 +247,17 @@ fn fetch_results(client: &ApiClient, request: &OutgoingRequest<'_>) -> anyhow::R
         #[serde(default)]
         results: Vec<StatementResult>,
         error: Option<String>,
+        code: Option<String>,
+        sqlite_code: Option<String>,
     }
     let text = client.fetch(request)?.text()?;
-    match serde_json::from_str(&text).map_err(ClientError::Json)? {
-        Response { error: Some(error), .. } => bail!(error),
-        response => Ok(response.results),
+    let response: Response = serde_json::from_str(&text).map_err(ClientError::Json)?;
+    match (response.error, response.code.as_deref()) {
+        (Some(error), Some("reply_not_kept")) => bail!(ReplyNotKept(error)),
+        (Some(error), _) if response.sqlite_code.as_deref() == Some("SQLITE_AUTH") => {
+            bail!(ClientError::Unauthorized(error))
+        }
+        (Some(error), code) => bail!(ClientError::from_failed_request(error, code)),
+        (None, _) => Ok(response.results),
     }
 }

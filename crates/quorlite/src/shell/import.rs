@@ -1,8 +1,9 @@
 //! `.import`: atomically inserts the rows of a file into a table.
 //!
-//! The file is read twice. The first pass infers the column types and estimates the size. The second pass generates
-//! multi-row INSERT statements, which are sent in one request if they fit. A larger file is loaded into a staging
-//! table, which is renamed or copied into the target at the end.
+//! The file is read twice. The first pass infers the column types. The second pass generates multi-row INSERT
+//! statements, which are sent in one request if they fit. A larger file is loaded into a staging table, which is
+//! renamed or copied into the target at the end. What fits depends on the memory of the nodes, so the shell sends
+//! smaller requests after status 413. It never does so after another error, because the rows may have been inserted.
 //!
 //! ```text
 //!  ImportFile ──scan──► ImportPlan ──► Batch ──► one request: CREATE TABLE, INSERT …
@@ -17,7 +18,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
-use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
+use crate::client::{ClientError, OutgoingRequest, RequestTimeout, WRITE_BYTES_MAX};
 use crate::output::OutputMode;
 use crate::output::export::{INFINITIES, MISSING_VALUE_MARKERS};
 use crate::output::renderer::LIST_SEPARATOR;
@@ -32,15 +33,11 @@ use crate::syntax;
 #[cfg(test)]
 mod tests;
 
-/// Maximum size of the SQL that `.import` sends in one request. The value leaves headroom below the server's limit of
-/// 128 MiB of JSON.
-const REQUEST_BYTES_MAX: u64 = 100_000_000;
-
 /// The text that separates the target table's name from the shell's process ID in the name of a staging table. For
 /// example, an import into `pets` uses a staging table such as `pets: unfinished import 4711`.
 const STAGING_TABLE_INFIX: &str = ": unfinished import ";
-/// Approximate size of each request when a large file is imported through a staging table. Other clients' writes can
-/// run between these requests.
+/// Approximate size of each request to a staging table, until the server rejects one as too large. Other clients'
+/// writes can run between these requests.
 const STAGED_BATCH_BYTES: usize = 8 * 1024 * 1024;
 
 /// Runs `.import FILE TABLE [NULL]`. The optional third argument is the text that represents NULL in the file.
@@ -77,17 +74,19 @@ pub fn import_file(session: &mut Session, argument: &str) -> Result<(), ClientEr
         plan: &plan,
         counter: ProgressCounter::new(Some(plan.rows), ProgressUnit::Rows),
     };
-    let progress = ProgressBar::show(&import.counter);
-    if plan.bytes > REQUEST_BYTES_MAX {
-        import.import_through_staging_table(session, table, declared.is_empty())?;
-    } else if declared.is_empty() {
-        import.import_in_one_request(session, table, Some(plan.create_table_sql(table)))?;
+    let outcome = if declared.is_empty() {
+        import.import_in_one_request(session, table, Some(plan.create_table_sql(table)))?
     } else if plan.rows > 0 {
         // A row may reference a row that a later INSERT of the same import adds.
         let setup = references_itself(session, table)?.then(|| "PRAGMA defer_foreign_keys=ON".to_owned());
-        import.import_in_one_request(session, table, setup)?;
+        import.import_in_one_request(session, table, setup)?
+    } else {
+        BatchOutcome::Inserted
+    };
+    if outcome == BatchOutcome::TooLarge {
+        session.print("the file is too large for one write, so its rows are collected in a staging table first")?;
+        import.import_through_staging_table(session, table, declared.is_empty())?;
     }
-    drop(progress);
     session.schema.invalidate();
     let seconds = started.elapsed().as_secs_f64();
     let rate = plan.rows as f64 / seconds;
@@ -176,22 +175,42 @@ struct Import<'a> {
     counter: Arc<ProgressCounter>,
 }
 
+#[derive(PartialEq, Eq)]
+enum BatchOutcome {
+    Inserted,
+    /// The batch had no effect, and must be split. It has at least two rows.
+    TooLarge,
+}
+
 impl Import<'_> {
     /// Imports the whole file in one atomic request.
-    fn import_in_one_request(&self, session: &Session, table: &str, setup: Option<String>) -> Result<(), ClientError> {
+    fn import_in_one_request(
+        &self,
+        session: &Session,
+        table: &str,
+        setup: Option<String>,
+    ) -> Result<BatchOutcome, ClientError> {
+        let _progress = ProgressBar::show(&self.counter);
         let mut rows = self.source.open()?;
         let target = TargetTable {
             name: table,
             plan: self.plan,
             setup,
         };
-        let batch = Batch::from_rows(&target, &mut rows, usize::MAX, None, &self.counter)?;
+        // A batch that ends before the file does is too large to be sent.
+        let limit = BatchLimit {
+            bytes: WRITE_BYTES_MAX,
+            rows: u64::MAX,
+        };
+        let batch = Batch::from_rows(&target, &mut rows, limit, None, &self.counter)?;
         session.warn_if_outcome_is_unknown("import", self.send_batch(session, &target, batch, 0))
     }
 
     /// Imports the rows into a staging table in several requests. Then renames the staging table, or copies its rows
     /// into the existing table.
     fn import_through_staging_table(&self, session: &Session, table: &str, is_new: bool) -> Result<(), ClientError> {
+        self.counter.reset();
+        let _progress = ProgressBar::show(&self.counter);
         let name = format!("{table}{STAGING_TABLE_INFIX}{}", std::process::id());
         let create = if is_new {
             self.plan.create_table_sql(&name)
@@ -207,12 +226,20 @@ impl Import<'_> {
         let result = self.fill_staging_table(session, &name, create).and_then(|()| {
             let from = syntax::quote_identifier(&name);
             let to = syntax::quote_identifier(table);
+            let columns = self.plan.column_list();
+            let copy = format!("INSERT INTO {to}({columns}) SELECT {columns} FROM {from}");
+            let remove = format!("DROP TABLE {from}");
             let outcome = if is_new {
-                run_atomically(session, &[&format!("ALTER TABLE {from} RENAME TO {to}")])
+                // SQLite renames no table while any view or trigger is invalid, e.g. because it reads a missing table.
+                match execute_transaction(
+                    session,
+                    make_json_body(&[&format!("ALTER TABLE {from} RENAME TO {to}")]),
+                ) {
+                    Ok(Some(_)) => run_atomically(session, &[&self.plan.create_table_sql(table), &copy, &remove]),
+                    outcome => outcome.map(drop),
+                }
             } else {
-                let columns = self.plan.column_list();
-                let copy = format!("INSERT INTO {to}({columns}) SELECT {columns} FROM {from}");
-                run_atomically(session, &[&copy, &format!("DROP TABLE {from}")])
+                run_atomically(session, &[&copy, &remove])
             };
             session.warn_if_outcome_is_unknown("import", outcome)
         });
@@ -236,14 +263,44 @@ impl Import<'_> {
             setup: Some(create),
         };
         let mut done = 0;
+        let mut limit = BatchLimit {
+            bytes: STAGED_BATCH_BYTES,
+            rows: u64::MAX,
+        };
         while done < self.plan.rows {
-            let batch = Batch::from_rows(&target, &mut rows, STAGED_BATCH_BYTES, None, &self.counter)?;
-            let count = batch.rows;
-            self.send_batch(session, &target, batch, done)?;
-            target.setup = None;
-            done += count;
+            let batch = Batch::from_rows(&target, &mut rows, limit, None, &self.counter)?;
+            let (count, bytes) = (batch.rows, batch.json.len());
+            if self.send_batch(session, &target, batch, done)? == BatchOutcome::Inserted {
+                target.setup = None;
+                done += count;
+                limit.rows = u64::MAX;
+                continue;
+            }
+            // Halve the rows too, because the last row may account for most of the size. Only the lower size applies
+            // to later batches, so that one large row does not slow down the rest of the import.
+            limit = BatchLimit {
+                bytes: limit.bytes.min(bytes / 2),
+                rows: count / 2,
+            };
+            rows = self.open_at_row(done)?;
+            self.counter.reset();
+            self.counter.add(done);
         }
         Ok(())
+    }
+
+    fn open_at_row(&self, row: u64) -> Result<RowReader, ClientError> {
+        let mut rows = self.source.open()?;
+        rows.skip_rows(row)?;
+        Ok(rows)
+    }
+
+    /// Returns the error that ends the import because of the row with index `row`.
+    fn fail_at_row(&self, row: u64, error: &str) -> Result<BatchOutcome, ClientError> {
+        let line = self.open_at_row(row)?.next_row_line_number();
+        Err(ClientError::Request(format!(
+            "line {line}: {error}. Nothing was imported"
+        )))
     }
 
     /// Sends `batch`. `rows_before` is the number of rows in the file that precede the batch.
@@ -256,36 +313,49 @@ impl Import<'_> {
         target: &TargetTable<'_>,
         batch: Batch,
         rows_before: u64,
-    ) -> Result<(), ClientError> {
+    ) -> Result<BatchOutcome, ClientError> {
         let setup_count = usize::from(target.setup.is_some());
-        let Some((statement, error)) = execute_transaction(session, Upload::json(batch.json))? else {
-            return Ok(());
+        let reject_size = |advice: &str| match batch.rows {
+            0 | 1 => self.fail_at_row(rows_before, &format!("the row is too large for one write; {advice}")),
+            _ => Ok(BatchOutcome::TooLarge),
+        };
+        if batch.json.len() > WRITE_BYTES_MAX {
+            return reject_size("shorten it to less than 64 MiB");
+        }
+        let (statement, error) = match execute_transaction(session, Upload::json(batch.json)) {
+            Ok(None) => return Ok(BatchOutcome::Inserted),
+            Ok(Some(failure)) => failure,
+            Err(error) if error.is_too_large() => {
+                return reject_size(&format!("shorten it, or raise the limit of the nodes ({error})"));
+            }
+            Err(error) => return Err(error),
         };
         let Some(chunk) = statement.checked_sub(setup_count) else {
             return Err(ClientError::Request(error));
         };
-        let mut rows = self.source.open()?;
-        rows.skip_rows(rows_before)?;
+        let same_rows = BatchLimit {
+            bytes: usize::MAX,
+            rows: batch.rows,
+        };
+        let counter = ProgressCounter::new(None, ProgressUnit::Rows);
         let retry = Batch::from_rows(
             target,
-            &mut rows,
-            batch.bytes_max,
+            &mut self.open_at_row(rows_before)?,
+            same_rows,
             Some(chunk),
-            &ProgressCounter::new(None, ProgressUnit::Rows),
+            &counter,
         )?;
-        let Some((statement, error)) = execute_transaction(session, Upload::json(retry.json))? else {
-            return Ok(());
+        let (statement, error) = match execute_transaction(session, Upload::json(retry.json)) {
+            Ok(None) => return Ok(BatchOutcome::Inserted),
+            Ok(Some(failure)) => failure,
+            // Splitting the statement has made the batch larger.
+            Err(rejection) if rejection.is_too_large() => (statement, format!("{error}, in this row or a later one")),
+            Err(error) => return Err(error),
         };
-        let row = rows_before
-            + self
-                .plan
-                .first_row_of_statement(statement.saturating_sub(setup_count), chunk);
-        let mut rows = self.source.open()?;
-        rows.skip_rows(row)?;
-        let line = rows.next_row_line_number();
-        Err(ClientError::Request(format!(
-            "line {line}: {error}. Nothing was imported"
-        )))
+        let row = self
+            .plan
+            .first_row_of_statement(statement.saturating_sub(setup_count), chunk);
+        self.fail_at_row(rows_before + row, &error)
     }
 }
 
@@ -343,18 +413,23 @@ struct Batch {
     /// The request body.
     json: Vec<u8>,
     rows: u64,
-    /// The size limit that the batch was built with.
-    bytes_max: usize,
+}
+
+/// A batch ends with the row that reaches either limit.
+#[derive(Clone, Copy)]
+struct BatchLimit {
+    bytes: usize,
+    rows: u64,
 }
 
 impl Batch {
-    /// Reads rows and builds INSERT statements until the request body reaches about `bytes_max`. If `split_chunk` is
+    /// Reads rows and builds INSERT statements until the request reaches `limit`. If `split_chunk` is
     /// given, the INSERT with that index is replaced with one INSERT per row, so that an error can be traced to its
     /// row.
     fn from_rows(
         table: &TargetTable<'_>,
         rows: &mut RowReader,
-        bytes_max: usize,
+        limit: BatchLimit,
         split_chunk: Option<usize>,
         counter: &ProgressCounter,
     ) -> Result<Batch, ClientError> {
@@ -376,9 +451,9 @@ impl Batch {
             }
             if is_full {
                 counter.add(plan.rows_per_statement() as u64);
-                if json.len() >= bytes_max {
-                    break;
-                }
+            }
+            if json.len() + statement.text.len() >= limit.bytes || count as u64 >= limit.rows {
+                break;
             }
         }
         counter.add((count % plan.rows_per_statement()) as u64);
@@ -387,7 +462,6 @@ impl Batch {
         Ok(Batch {
             json,
             rows: count as u64,
-            bytes_max,
         })
     }
 }
@@ -623,14 +697,12 @@ impl Column {
     }
 }
 
-/// The result of the first pass over a file: its columns, their types, and its size.
+/// The result of the first pass over a file: its columns, their types, and its row count.
 #[derive(Debug)]
 struct ImportPlan {
     columns: Vec<Column>,
     /// Number of data rows in the file, excluding any header.
     rows: u64,
-    /// Approximate size in bytes of all rows when encoded in a request.
-    bytes: u64,
     /// A string that means NULL in every column.
     null: Option<String>,
 }
@@ -651,19 +723,12 @@ impl ImportPlan {
         let mut names = header.unwrap_or_default();
         let mut columns: Vec<Column> = Vec::new();
         let mut count = 0;
-        let mut bytes = 0;
         while let Some(cells) = rows.next_row(&mut names)? {
             count += 1;
             if columns.len() < cells.len() {
                 columns.resize(cells.len(), Column::default());
             }
             for (column, cell) in columns.iter_mut().zip(&cells) {
-                // Estimate the cell's size in the request. The extra three bytes are for a comma and two quotes.
-                bytes += 3 + match cell {
-                    Field::Untyped(text) => text.len(),
-                    Field::Typed(CellValue::Blob(bytes)) => 2 * bytes.len() + 1,
-                    Field::Typed(cell) => cell.to_text("NULL").len(),
-                } as u64;
                 if !is_null_marker(cell, source.null.as_deref()) {
                     column.infer_type_from_cell(cell);
                 }
@@ -697,7 +762,6 @@ impl ImportPlan {
         Ok(ImportPlan {
             columns,
             rows: count,
-            bytes,
             null: source.null.clone(),
         })
     }

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use sql_syntax::{BeginMode, Control, Pragma, SessionAction, Setting, StatementKind};
 
-use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload};
+use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload, WRITE_BYTES_MAX};
 use crate::shell::session::{InputSource, Session};
 use crate::shell::statement::{RequestOutcome, StatementBatch, apply_timeout_pragmas, send_batch};
 use crate::shell::transaction_state::{BufferedTransaction, ScriptSyntax, State, TRANSACTION_TOO_LARGE_MESSAGE};
@@ -410,8 +410,11 @@ fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction
         return Ok(());
     }
     if open.needs_load_endpoint() {
-        let outcome = load_buffered_transaction(session, open);
-        return session.warn_if_outcome_is_unknown("transaction", outcome);
+        return load_buffered_transaction(session, open);
+    }
+    let too_large = || ClientError::Usage(format!("the transaction was not run: {TRANSACTION_TOO_LARGE_MESSAGE}"));
+    if open.bytes > WRITE_BYTES_MAX {
+        return Err(too_large());
     }
     // Send a plain BEGIN instead of the script's BEGIN statement. The transaction mode is irrelevant within a single
     // request, and SQLite cannot parse Quorlite's additional modes.
@@ -426,12 +429,11 @@ fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction
         },
         ..StatementBatch::new(&texts)
     };
-    let result = send_batch(session, &batch).map_err(|failure| match failure {
-        ClientError::Status { status, .. } if status == StatusCode::PAYLOAD_TOO_LARGE => {
-            ClientError::Usage(format!("the transaction was not run: {TRANSACTION_TOO_LARGE_MESSAGE}"))
-        }
-        failure => failure,
-    })?;
+    let result = match send_batch(session, &batch) {
+        Err(error) if error.is_too_large() && open.can_be_loaded() => return load_buffered_transaction(session, open),
+        Err(error) if error.is_too_large() => return Err(too_large()),
+        result => result?,
+    };
     let Some(error) = result.error else { return Ok(()) };
     // A timeout applies to the whole request, so the position of its error does not identify a statement.
     if error.code == "SQLITE_INTERRUPT" {
@@ -445,8 +447,20 @@ fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction
     )))
 }
 
-/// Sends a buffered transaction to `/db/load`.
+/// Runs a buffered transaction as a load.
 fn load_buffered_transaction(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
+    match send_load_request(session, open) {
+        Err(error @ ClientError::Unauthorized(_)) => Err(ClientError::Request(format!(
+            "the transaction was not run: its {:.1} MB of SQL can only be sent as a load: {error}; run the script as a \
+             user who may load, or split it into smaller transactions",
+            open.bytes as f64 / 1e6
+        ))),
+        outcome => session.warn_if_outcome_is_unknown("transaction", outcome),
+    }
+}
+
+/// Sends a buffered transaction to `/db/load`.
+fn send_load_request(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
     let texts: Vec<&str> = open.statements.iter().map(String::as_str).collect();
     let (statements, db_timeout) = apply_timeout_pragmas(session, &texts);
     let mut text = "BEGIN;".to_owned();

@@ -25,8 +25,8 @@ pub const TRANSACTION_TOO_LARGE_MESSAGE: &str = "the transaction is too large to
 const TRANSACTION_BYTES_MAX: usize = 256 << 20;
 
 /// A buffered transaction that is larger than this, or that has more than [`LOAD_THRESHOLD_STATEMENTS`] statements, may
-/// exceed the server's limits for one write. The shell therefore sends such a transaction to `/db/load` instead, unless
-/// the transaction contains a query or creates a TEMP table.
+/// exceed the server's limits for one write. The shell therefore sends such a transaction to `/db/load` instead, if
+/// [it can](BufferedTransaction::can_be_loaded). A smaller transaction is sent there after status 413.
 const LOAD_THRESHOLD_BYTES: usize = 32 << 20;
 const LOAD_THRESHOLD_STATEMENTS: usize = 100_000;
 
@@ -212,12 +212,24 @@ impl BufferedTransaction {
 
     /// Returns whether the transaction must be sent to `/db/load`. Unlike a normal write, a load is not subject to the
     /// size limits for one write, and it accepts the rows that a dump inserts into `sqlite_schema` to restore virtual
-    /// tables. However, it returns no rows, and does not reject leftover TEMP tables.
+    /// tables.
     pub fn needs_load_endpoint(&self) -> bool {
         let is_large = self.bytes > LOAD_THRESHOLD_BYTES || self.statements.len() > LOAD_THRESHOLD_STATEMENTS;
-        let has = |kind: StatementKind| self.statements.iter().any(|text| sql_syntax::classify(text) == kind);
         let writes_schema = |text: &String| Pragma::parse(text).is_some_and(|pragma| pragma.name == "writable_schema");
-        (is_large && !has(StatementKind::Query) || self.statements.iter().any(writes_schema))
-            && !has(StatementKind::CreateTemp)
+        is_large && self.can_be_loaded()
+            || self.statements.iter().any(writes_schema) && !self.contains(StatementKind::CreateTemp)
+    }
+
+    /// Returns whether a load can replace a normal write. A load returns no rows, and does not reject leftover TEMP
+    /// tables.
+    pub fn can_be_loaded(&self) -> bool {
+        let has_returning = |text: &String| sql_syntax::contains_word(text, "RETURNING");
+        !self.contains(StatementKind::Query)
+            && !self.contains(StatementKind::CreateTemp)
+            && !self.statements.iter().any(has_returning)
+    }
+
+    fn contains(&self, kind: StatementKind) -> bool {
+        self.statements.iter().any(|text| sql_syntax::classify(text) == kind)
     }
 }

@@ -439,3 +439,13 @@ fn killing_the_leader_or_the_client_never_applies_part_of_a_file() {
         query_value(nodes[0].port, "SELECT count(*) FROM log") == Some(json!(2 * 48))
     });
 }
+
+#[test]
+fn migration_whose_results_are_not_kept_is_reported_as_applied() {
+    let node = Node::start_with(&["-memory-limit", "128MiB"]);
+    // The rows fit in the node's memory for results, but not together with their encoding.
+    let rows = ",(0)".repeat(29);
+    let sql = &format!("CREATE TABLE t(a); INSERT INTO t VALUES(0){rows} RETURNING zeroblob(500000);");
+    let report = Directory::new(&[("1.sql", sql)]).run(node.port, &[]);
+    assert_eq!(report["migrations"], json!([{"name": "1", "status": "applied"}]));
+}

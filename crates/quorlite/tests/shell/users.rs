@@ -10,6 +10,7 @@ fn start_node_with_authentication() -> (Node, tempfile::NamedTempFile) {
     let mut users = tempfile::NamedTempFile::new().unwrap();
     let text = r#"[{"username": "ada", "password": "s3:cret", "perms": ["all"]},
                    {"username": "reader", "password": "r3ad", "perms": ["query"]},
+                   {"username": "runtime", "password": "r3ad", "perms": ["query", "execute"], "no_schema_changes": true},
                    {"username": "app", "perms": ["query"],
                     "token_hash": "b46c09677343261f0b439a472422225e3a230c9c094d6ab16762e2036b597053"},
                    {"username": "*", "perms": ["ready"]}]"#;
@@ -41,10 +42,13 @@ fn an_unauthorized_migration_is_reported_as_not_applied() {
     let (node, _users) = start_node_with_authentication();
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("1.sql"), "CREATE TABLE pet(id)").unwrap();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
-    command.args(["migrate", "-u", "reader:r3ad", "-p", &node.port.to_string()]);
-    let printed = String::from_utf8(command.arg(directory.path()).output().unwrap().stderr).unwrap();
-    assert!(printed.contains("1 was not applied: unauthorized"), "{printed}");
+    for user in ["reader:r3ad", "runtime:r3ad"] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+        command.args(["migrate", "-u", user, "-p", &node.port.to_string()]);
+        let printed = String::from_utf8(command.arg(directory.path()).output().unwrap().stderr).unwrap();
+        assert!(printed.contains("1 was not applied: unauthorized"), "{printed}");
+        assert!(printed.contains("connect as a user who may"), "{printed}");
+    }
 }
 
 #[test]

@@ -14,3 +14,4 @@ mod proxy;
 mod proxy_process;
 mod recovery;
 mod rolling_restart;
+mod small_node;

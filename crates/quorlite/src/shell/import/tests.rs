@@ -10,6 +10,11 @@ fn write_temp_file(suffix: &str, text: &str) -> tempfile::NamedTempFile {
     file
 }
 
+const UNLIMITED: BatchLimit = BatchLimit {
+    bytes: usize::MAX,
+    rows: u64::MAX,
+};
+
 fn scan_file_contents(suffix: &str, text: &str, null: Option<&str>) -> Result<(ImportFile, ImportPlan), ClientError> {
     let file = write_temp_file(suffix, text);
     let source = ImportFile::new(file.path().to_str().unwrap(), null, None)?;
@@ -27,7 +32,7 @@ fn generate_statements(suffix: &str, text: &str, null: Option<&str>) -> serde_js
         setup: Some(plan.create_table_sql("t")),
     };
     let counter = ProgressCounter::new(None, ProgressUnit::Rows);
-    let batch = Batch::from_rows(&target, &mut source.open().unwrap(), usize::MAX, None, &counter).unwrap();
+    let batch = Batch::from_rows(&target, &mut source.open().unwrap(), UNLIMITED, None, &counter).unwrap();
     serde_json::from_slice(&batch.json).unwrap()
 }
 
@@ -222,7 +227,7 @@ fn statement_index_in_a_split_batch_maps_to_its_row() {
         setup: None,
     };
     let counter = ProgressCounter::new(None, ProgressUnit::Rows);
-    let batch = Batch::from_rows(&target, &mut source.open().unwrap(), usize::MAX, Some(1), &counter).unwrap();
+    let batch = Batch::from_rows(&target, &mut source.open().unwrap(), UNLIMITED, Some(1), &counter).unwrap();
     let statements: Vec<String> = serde_json::from_slice(&batch.json).unwrap();
     assert_eq!(statements.len(), 1 + plan.rows_per_statement() + 1);
     for (at, statement) in statements.iter().enumerate() {
