@@ -674,6 +674,29 @@ async fn reads_wait_for_a_connection_if_the_schema_is_large() {
     join_all((0..16).map(|_| run_client())).await;
 }
 
+#[tokio::test]
+async fn reads_of_users_with_different_tables_wait_for_a_connection_too() {
+    let names = ["t1", "t2", "t3", "t4"];
+    let mut users = vec![json!({"username": "*", "perms": ["status", "ready", "execute", "load"]})];
+    for name in names {
+        let hash = auth::users::hash_token(name);
+        users.push(json!({"username": name, "token_hash": hash, "perms": ["query"], "tables": ["t0", name]}));
+    }
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, json!(users).to_string()).unwrap();
+    let (server, _temp_dir) = start_with_limit(128, &["-auth", file.path().to_str().unwrap()]).await;
+    load_application_tables(&server, 1000).await;
+    let query = json!(["SELECT count(*) FROM t0, t0 a, t0 b"]).to_string();
+    let run_client = async |name: &str| {
+        let header = ("Authorization", &*format!("Bearer {name}"));
+        for _ in 0..8 {
+            let response = server.send(Method::POST, "/db/query", &[header], &query).await;
+            assert!(response.body.contains("[[27000]]"), "{}", response.body);
+        }
+    };
+    join_all(names.repeat(4).into_iter().map(run_client)).await;
+}
+
 /// Opens transactions until the node rejects one, and then rolls them back. Returns their number and the error.
 async fn exhaust_transactions(server: &TestServer) -> (usize, String) {
     let mut batons = Vec::new();

@@ -96,7 +96,7 @@ struct GenerationPool {
 }
 
 /// Whether a query may add a reader to those that are in use.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Growth {
     Allowed,
     /// The query waits until a reader is idle, or none is open.
@@ -171,10 +171,16 @@ impl ReaderPool {
     /// Like [`Self::check_out`], for a query whose [`QueryOptions::tables`] are `tables`.
     pub fn check_out_for_tables(&self, tables: Option<&[String]>, wait: Duration) -> Result<ReaderLease, Error> {
         let deadline = Instant::now() + wait.min(self.options.wait_max);
-        match self.take_or_open_reader(tables, deadline, Growth::Allowed) {
-            // Concurrent queries have used up the memory while this query was opening a reader.
-            Err(Error::Busy) => self.take_or_open_reader(tables, deadline, Growth::Denied),
-            result => result,
+        let mut growth = Growth::Allowed;
+        loop {
+            match self.take_or_open_reader(tables, deadline, growth) {
+                // Concurrent queries have used up the memory while this query was opening a reader. That can happen again
+                // if it has to replace a reader with another restriction.
+                Err(Error::Busy) if growth == Growth::Allowed || self.open_count() > 0 && Instant::now() < deadline => {
+                    growth = Growth::Denied;
+                }
+                result => return result,
+            }
         }
     }
 
@@ -396,7 +402,7 @@ impl GenerationPool {
         // The idle readers have other restrictions, and must not use up the memory or the limits.
         let evicted_count = if accounting::are_caches_full() {
             state.idle.len()
-        } else if !self.has_room(&state) || state.idle.len() >= self.options.idle_max {
+        } else if growth == Growth::Denied || !self.has_room(&state) || state.idle.len() >= self.options.idle_max {
             state.idle.len().min(1)
         } else {
             0
