@@ -33,7 +33,7 @@ use clap::error::{ContextKind, ErrorKind};
 use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 use client::ClientSettings;
 
-use crate::arguments::{ConnectionArguments, UsageError, is_url, parse_duration};
+use crate::arguments::{ConnectionArguments, UsageError, hide_secrets, is_url, parse_duration};
 use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout};
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
 use crate::shell::script::LineReader;
@@ -135,7 +135,7 @@ pub fn main(name: ProgramName, command: clap::Command, args: &[String]) -> ExitC
             Err(error) => error.0,
         },
     };
-    let _ = writeln!(io::stderr(), "{} {problem}", name.error_prefix());
+    let _ = writeln!(io::stderr(), "{} {}", name.error_prefix(), hide_secrets(problem, args));
     exit_code(name == ProgramName::Quorlite)
 }
 

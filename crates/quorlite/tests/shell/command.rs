@@ -26,6 +26,24 @@ fn usage_errors_exit_with_2_and_help_with_0() {
 }
 
 #[test]
+fn errors_do_not_quote_a_misplaced_address_with_a_secret() {
+    for line in [
+        "proxy --listen https://:s3cret@db1:4001,db2:4001",
+        "proxy --listen=https://db1:4001?authToken=s3cret",
+        "proxy -p https://:s3cret@db1:4001",
+        "proxy ada:s3cret@db1:4001",
+        "doctor ada:s3cret@db1:4001",
+        "ada:s3cret@db1:4001",
+        "--token-file https://:s3cret@db1:4001",
+    ] {
+        let output = run_quorlite(line);
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success(), "{line}");
+        assert!(error.contains("[redacted]") && !error.contains("s3cret"), "{error}");
+    }
+}
+
+#[test]
 fn the_shell_reports_an_unknown_option() {
     let output = run_quorlite("--nope");
     assert!(String::from_utf8_lossy(&output.stderr).contains("Error: undefined option --nope"));
