@@ -89,6 +89,7 @@ pub(crate) struct ScriptRun<'a> {
     engine: Engine<'a>,
     options: &'a DatabaseOptions,
     seed: u64,
+    reload_point: ReloadPoint,
     session: SessionState,
     /// The effect hash before the dump.
     initial_effect: u64,
@@ -118,6 +119,7 @@ impl<'a> ScriptRun<'a> {
             initial_effect: state.effect,
             options,
             seed,
+            reload_point: ReloadPoint::EndOfDump,
             is_schema_writable: false,
             virtual_tables: DumpedVirtualTables::new(engine),
             last_result: None,
@@ -209,6 +211,7 @@ impl<'a> ScriptRun<'a> {
     }
 
     fn run_restore_statements(&mut self, script: &mut dyn Read) -> Result<Result<(), SqlError>, RestoreScriptError> {
+        self.reload_point = ReloadPoint::EndOfRestoreScript;
         let (mut reader, encoding) = RestoreScriptReader::begin(script)?;
         if !self.has_encoding(&encoding).map_err(RestoreScriptError::Local)? {
             return Ok(Err(SqlError::new(ENCODING_CHANGED_MESSAGE)));
@@ -242,7 +245,7 @@ impl<'a> ScriptRun<'a> {
             self.virtual_tables.take_pending();
         }
         let options = RunOptions {
-            reload_point: ReloadPoint::EndOfDump,
+            reload_point: self.reload_point,
             ..RunOptions::for_write(self.engine, RequestKind::Execute, &self.options.limits)
         };
         let started_at = Instant::now();

@@ -2,7 +2,7 @@
 //!
 //! A replica that has restarted must behave like a replica that has not (invariant D3), so the connection's parsed
 //! schema must always be what a new connection would load. [`reload_schema`] guarantees that, but its cost grows with
-//! the schema: creating 1,000 objects would parse half a million definitions. The reload is unnecessary in two cases.
+//! the schema: creating 1,000 objects would parse half a million definitions. The reload is unnecessary in three cases.
 //!
 //! **A CREATE statement.** SQLite loads a schema by parsing the rows of `sqlite_schema` in rowid order. CREATE appends
 //! rows, and passes them to the same parser, so the result is the same. [`needs_reload_for`] lists the exceptions.
@@ -11,6 +11,10 @@
 //! **A statement in a dump.** No replica starts in the middle of a dump. All of them begin with the same parsed schema
 //! and run the same statements, so they also have the same traces. One reload at the end of the dump removes the
 //! traces. Until then, as in SQLite, rows that the dump inserts into `sqlite_stat1` do not affect query plans.
+//!
+//! **A TEMP table or index in the script of an undo,** which creates several for each foreign key. The script ends with
+//! a reload, like a dump. Its TEMP tables have no triggers or statistics, so they change nothing that a scan of the
+//! schema finds. A client's TEMP statements can be arbitrary, and are always followed by a reload.
 
 use std::collections::BTreeSet;
 
@@ -60,8 +64,12 @@ pub(crate) fn update_schema(engine: Engine<'_>, info: StatementProperties, point
         return Ok(());
     }
     engine.context.history.record_schema_change();
-    let is_dump = point == ReloadPoint::EndOfDump;
-    let is_up_to_date = if info.is_explain || flags.intersects(IRREGULAR_CHANGE) {
+    let is_dump = point != ReloadPoint::Statement;
+    let creates_temp_object = flags.contains(StatementFlags::CREATES_OBJECT | StatementFlags::TEMP);
+    let is_up_to_date = if point == ReloadPoint::EndOfRestoreScript && creates_temp_object {
+        clear_caches(engine);
+        true
+    } else if info.is_explain || flags.intersects(IRREGULAR_CHANGE) {
         false
     } else if !flags.contains(StatementFlags::SCHEMA) {
         is_dump
@@ -96,11 +104,16 @@ pub(crate) fn finish_postponed_reload(engine: Engine<'_>, flags: StatementFlags)
     reload_schema(engine, flags)
 }
 
+/// Discards the prepared statements and the column names, which a schema change can make invalid.
+fn clear_caches(engine: Engine<'_>) {
+    engine.cached_connection.clear_cache();
+    engine.context.callbacks.row_changes.invalidate_columns();
+}
+
 /// Adds the definitions that a CREATE statement has appended to the summary. Returns false if the schema must be
 /// reloaded instead.
 fn add_new_definitions(engine: Engine<'_>, point: ReloadPoint) -> Result<bool, Error> {
-    engine.cached_connection.clear_cache();
-    engine.context.callbacks.row_changes.invalidate_columns();
+    clear_caches(engine);
     let Some(first_rowid) = engine.context.schema.summary().last_rowid.checked_add(1) else {
         return Ok(false);
     };
@@ -145,7 +158,7 @@ fn needs_reload_for(engine: Engine<'_>, definition: &Definition<'_>, point: Relo
     if matches!(kind, "table" | "view") && may_hide_function(engine, name)? {
         return Ok(true);
     }
-    if point == ReloadPoint::EndOfDump || !matches!(kind, "table" | "index" | "view") {
+    if point != ReloadPoint::Statement || !matches!(kind, "table" | "index" | "view") {
         return Ok(false);
     }
     // SQLite estimates the selectivity of an index while parsing it, and again after loading the statistics. In
@@ -220,8 +233,7 @@ fn forget_dropped_definitions(engine: Engine<'_>) -> Result<bool, Error> {
     if engine.context.schema.summary().uses_like || !engine.context.schema.virtual_tables().definitions.is_empty() {
         return Ok(false);
     }
-    engine.cached_connection.clear_cache();
-    engine.context.callbacks.row_changes.invalidate_columns();
+    clear_caches(engine);
     engine.run_internal_operation("read the schema", |cached_connection| {
         // With `auto_vacuum`, SQLite moves the root page of another table into the freed page.
         engine

@@ -221,7 +221,9 @@ fn authorize_schema_change(request: &AuthContext<'_>) -> Result<Option<Statement
     let flags = flags
         | match request.action {
             AuthAction::CreateTable { .. }
+            | AuthAction::CreateTempTable { .. }
             | AuthAction::CreateIndex { .. }
+            | AuthAction::CreateTempIndex { .. }
             | AuthAction::CreateView { .. }
             | AuthAction::CreateTrigger { .. } => StatementFlags::CREATES_OBJECT,
             AuthAction::DropIndex { .. } | AuthAction::DropView { .. } | AuthAction::DropTrigger { .. } => {

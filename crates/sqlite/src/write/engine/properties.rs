@@ -62,7 +62,7 @@ bitflags! {
         /// The statement changes a schema in which an index or a generated column uses LIKE. Set when the statement
         /// runs.
         const CHANGES_SCHEMA_WITH_LIKE = 1 << 24;
-        /// The statement creates a table, an index, a view or a trigger, but not a virtual table.
+        /// The statement creates a table, an index, a view or a trigger, but not a virtual table or a TEMP trigger.
         const CREATES_OBJECT = 1 << 25;
         /// The statement drops a table, an index, a view or a trigger, but not a virtual table.
         const DROPS_OBJECT = 1 << 26;
@@ -95,6 +95,8 @@ pub(crate) enum ReloadPoint {
     Statement,
     /// At the end of the dump that is being loaded.
     EndOfDump,
+    /// Like [`Self::EndOfDump`], for the script of a table restore or an undo, which Quorlite itself has generated.
+    EndOfRestoreScript,
 }
 
 /// What is known about a statement before it runs.

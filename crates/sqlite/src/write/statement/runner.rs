@@ -32,7 +32,7 @@ use crate::write::ddl::update::{reload_after_statement, update_schema};
 use crate::write::engine::Engine;
 use crate::write::engine::authorizer::{DISALLOWED_PRAGMA_MESSAGE, RESERVED_NAME_MESSAGE};
 use crate::write::engine::context::is_reserved_name;
-use crate::write::engine::properties::{StatementFlags, StatementProperties};
+use crate::write::engine::properties::{ReloadPoint, StatementFlags, StatementProperties};
 use crate::write::statement::counters::ChangeCounters;
 use crate::write::statement::determinism;
 use crate::write::statement::execution::StatementExecution;
@@ -347,7 +347,11 @@ impl<'a> StatementRunner<'a> {
         if info.is_node_local() {
             self.budget.record_node_local_result();
         }
-        if info.flags.contains(StatementFlags::SCHEMA) && schema_uses_like(engine)? {
+        // A restore script never enables `case_sensitive_like`, and the check would read all of its TEMP definitions.
+        if info.flags.contains(StatementFlags::SCHEMA)
+            && self.options.reload_point != ReloadPoint::EndOfRestoreScript
+            && schema_uses_like(engine)?
+        {
             self.session.add_flags(StatementFlags::CHANGES_SCHEMA_WITH_LIKE);
         }
         // Before a schema change or BEGIN, make virtual tables write out the changes that they have buffered for

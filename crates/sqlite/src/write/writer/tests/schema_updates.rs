@@ -166,6 +166,22 @@ fn number_of_reloads_does_not_depend_on_the_size_of_a_dump() {
 }
 
 #[test]
+fn temp_statements_of_a_client_always_reload_the_schema() {
+    let create_tables = |count: usize| -> String {
+        let define = |n| format!("CREATE TEMP TABLE t{n}(a); CREATE INDEX temp.i{n} ON t{n}(a);");
+        (0..count).map(define).collect()
+    };
+    for run in [Fixture::execute, Fixture::load] {
+        let [few, many] = [1, 6].map(|count| {
+            let mut db = Fixture::new();
+            run(&mut db, &create_tables(count));
+            db.reload_count()
+        });
+        assert!(many >= few + 10, "{few} and {many} reloads");
+    }
+}
+
+#[test]
 fn definitions_that_replace_dropped_ones_are_checked() {
     let mut db = Fixture::new();
     let result = db.load("CREATE TABLE a(x); DROP TABLE a; CREATE TABLE b(x REFERENCES sqlite_quorlite);");
