@@ -1,5 +1,7 @@
 //! Reads the schemas of the databases that a table restore compares and copies.
 
+use std::collections::BTreeMap;
+
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, Params};
 
@@ -7,8 +9,11 @@ pub(crate) const SELECT_COLUMNS: &str = "SELECT name FROM pragma_table_xinfo(?1,
 pub(crate) const SELECT_STORED_COLUMNS: &str =
     "SELECT name FROM pragma_table_xinfo(?1, ?2) WHERE hidden=0 ORDER BY cid";
 pub(crate) const SELECT_PRIMARY_KEY: &str = "SELECT name FROM pragma_table_xinfo(?1, ?2) WHERE pk>0 ORDER BY pk";
-pub(crate) const SELECT_HAS_ROWID: &str = "SELECT name FROM pragma_table_list(?1) WHERE schema='main' AND NOT wr";
+const SELECT_TABLE_OPTIONS: &str = "SELECT name, NOT wr, strict FROM pragma_table_list WHERE schema='main'";
 const SELECT_PRIMARY_INDEX: &str = "SELECT name FROM pragma_index_list(?1, 'main') WHERE origin='pk'";
+
+/// SQLite's limit on the columns of a table, a result and an INSERT. A table of this width cannot add its rowid.
+pub(crate) const COLUMNS_MAX: usize = 2000;
 
 /// The table in which `quorlite migrate` records the applied migrations.
 pub(crate) const MIGRATIONS_TABLE: &str = "quorlite_migrations";
@@ -31,6 +36,37 @@ pub(crate) struct SchemaObject {
     /// The table of an index or a trigger. Otherwise the same as `name`.
     pub table: String,
     pub sql: String,
+}
+
+/// The options that follow the columns in a table's definition.
+#[derive(Clone, Copy)]
+pub(crate) struct TableOptions {
+    pub has_rowid: bool,
+    pub is_strict: bool,
+}
+
+/// The options of all tables in the main database.
+///
+/// If a view does not compile, or a module is missing, each query of `pragma_table_list` tries that object again once
+/// per table. One query for each table would therefore take cubic time.
+pub(crate) struct TableList(BTreeMap<Vec<u8>, TableOptions>);
+
+impl TableList {
+    pub fn read(connection: &Connection) -> rusqlite::Result<Self> {
+        let mut statement = connection.prepare(SELECT_TABLE_OPTIONS)?;
+        let tables = statement.query_map([], |row| {
+            let name = row.get_ref(0)?.as_bytes().unwrap_or_default().to_vec();
+            let (has_rowid, is_strict) = (row.get(1)?, row.get(2)?);
+            Ok((name, TableOptions { has_rowid, is_strict }))
+        })?;
+        tables.collect::<Result<_, _>>().map(Self)
+    }
+
+    /// Returns the options of `table`. Fails unless its name is spelled as in the schema.
+    pub fn find_options(&self, table: &str) -> rusqlite::Result<TableOptions> {
+        let options = self.0.get(table.as_bytes());
+        options.copied().ok_or(rusqlite::Error::QueryReturnedNoRows)
+    }
 }
 
 /// Returns the objects in the database `schema`, except for internal tables and the shadow tables of virtual tables.
@@ -117,12 +153,16 @@ pub(crate) fn find_rowid_name(columns: &[String]) -> Option<&'static str> {
 
 /// Returns a name for the hidden rowid of `table` in the main database. Returns `None` if the table has no rowid, if a
 /// column is an alias for the rowid, or if columns hide all of its names.
-pub(crate) fn find_hidden_rowid(connection: &Connection, table: &str) -> rusqlite::Result<Option<&'static str>> {
+pub(crate) fn find_hidden_rowid(
+    connection: &Connection,
+    table: &str,
+    options: TableOptions,
+) -> rusqlite::Result<Option<&'static str>> {
     let list = |sql| query_names(connection, sql, [table, "main"]);
     let has_row = |sql| query_names(connection, sql, [table]).map(|rows| !rows.is_empty());
     // An INTEGER PRIMARY KEY, which is an alias for the rowid, is the only primary key without an index.
     let has_rowid_alias = !list(SELECT_PRIMARY_KEY)?.is_empty() && !has_row(SELECT_PRIMARY_INDEX)?;
-    if has_rowid_alias || !has_row(SELECT_HAS_ROWID)? {
+    if has_rowid_alias || !options.has_rowid {
         return Ok(None);
     }
     Ok(find_rowid_name(&list(SELECT_COLUMNS)?))

@@ -41,7 +41,7 @@ use crate::ffi::statement::{CachedStatement, SqlError, to_sql_error};
 use crate::limits::accounting;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 use crate::schema::identifier::quote_identifier;
-use crate::schema::objects::find_hidden_rowid;
+use crate::schema::objects::{COLUMNS_MAX, TableList, TableOptions, find_hidden_rowid};
 use crate::schema::virtual_tables;
 use crate::storage::generations::Generation;
 use crate::system_tables::ReplicaState;
@@ -55,9 +55,6 @@ mod tests {
 
 /// Output is buffered up to this size before it is passed to the sink.
 const CHUNK_BYTES: usize = 64 * 1024;
-
-/// SQLite's limit on the columns of a table, a result and an INSERT. A table of this width cannot add its rowid.
-const COLUMNS_MAX: usize = 2000;
 
 const HEX_DIGITS: &[u8; 16] = b"0123456789ABCDEF";
 
@@ -89,12 +86,10 @@ const SELECT_TABLES_AND_VIEWS: &str =
 
 /// Query for the shadow tables of `?1`, if that is a virtual table. Like SQLite's shell, it selects them by their
 /// prefix, because `pragma_table_list` recognizes a shadow table only if the module is loaded and reports the name.
-const SELECT_SHADOW_TABLES: &str = "SELECT shadow.name FROM pragma_table_list(?1) AS owner, sqlite_schema AS shadow \
-    WHERE owner.schema='main' AND owner.type='virtual' \
+const SELECT_SHADOW_TABLES: &str = "SELECT shadow.name FROM sqlite_schema AS owner CROSS JOIN sqlite_schema AS shadow \
+    WHERE owner.name=?1 COLLATE NOCASE AND owner.type='table' AND ifnull(owner.rootpage, 0)=0 \
     AND shadow.type='table' AND shadow.name NOT LIKE 'sqlite\\_%' ESCAPE '\\' \
     AND lower(substr(shadow.name, 1, length(owner.name) + 1))=lower(owner.name) || '_'";
-
-const SELECT_HAS_ROWID: &str = "SELECT NOT wr FROM pragma_table_list(?1) WHERE schema='main'";
 
 const SELECT_HAS_VIRTUAL_TABLE: &str = "SELECT 1 FROM sqlite_schema WHERE type='table' AND rootpage=0 LIMIT 1";
 
@@ -202,6 +197,7 @@ impl Dump {
             has_virtual_table = true;
             Ok(())
         })?;
+        let table_list = TableList::read(self.snapshot_guard.connection()).map_err(to_sql_error)?;
         let mut is_schema_writable = false;
         for table in self.list_tables()? {
             match table.kind {
@@ -218,12 +214,13 @@ impl Dump {
                 TableKind::Statistics => writer.push(b"ANALYZE \"sqlite_master\";")?,
             }
             writer.push(b";\n")?;
+            let options = table_list.find_options(&table.name).map_err(to_sql_error)?;
             let rowid_name = if has_virtual_table && table.kind == TableKind::Ordinary {
-                find_hidden_rowid(self.snapshot_guard.connection(), &table.name).map_err(to_sql_error)?
+                find_hidden_rowid(self.snapshot_guard.connection(), &table.name, options).map_err(to_sql_error)?
             } else {
                 None
             };
-            self.write_rows(&table, rowid_name, writer)?;
+            self.write_rows(&table, options, rowid_name, writer)?;
         }
         if !self.is_requested(b"sqlite_sequence") {
             self.write_requested_sequences(writer)?;
@@ -321,6 +318,7 @@ impl Dump {
     fn write_rows(
         &self,
         table: &Table,
+        options: TableOptions,
         rowid_name: Option<&str>,
         writer: &mut DumpWriter<'_>,
     ) -> Result<(), DumpError> {
@@ -331,13 +329,8 @@ impl Dump {
             }
             Ok(())
         })?;
-        let mut has_rowid = false;
-        self.for_each_row(SELECT_HAS_ROWID, Some(&table.name), |cells| {
-            has_rowid = cells == [CellRef::Integer(1)];
-            Ok(())
-        })?;
         // NOT INDEXED makes SQLite scan the table in key order, rather than use a covering index.
-        let not_indexed = if has_rowid { " NOT INDEXED" } else { "" };
+        let not_indexed = if options.has_rowid { " NOT INDEXED" } else { "" };
         let rowid_name = rowid_name.filter(|_| columns.len() < COLUMNS_MAX);
         columns.extend(rowid_name.map(str::to_owned));
         let columns = columns.join(",");

@@ -41,7 +41,7 @@ use crate::read::monitor::QueryCancelToken;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 use crate::schema::identifier::quote_identifier;
 use crate::schema::objects::{
-    MIGRATIONS_TABLE, ObjectKind, SELECT_COLUMNS, SELECT_PRIMARY_KEY, SELECT_STORED_COLUMNS, contains_name,
+    MIGRATIONS_TABLE, ObjectKind, SELECT_COLUMNS, SELECT_PRIMARY_KEY, SELECT_STORED_COLUMNS, TableList, contains_name,
     find_rowid_name, list_objects, query_names, query_rows, quote_string, read_encoding,
 };
 use crate::schema::virtual_tables;
@@ -162,13 +162,14 @@ impl TableRestore {
         };
         accounting::run_scan("copying the tables", || {
             self.prologue.iter().try_for_each(|sql| sink(sql, &[]))?;
+            let source = &self.past.connection;
+            let table_list = TableList::read(source.connection()).map_err(Error::sqlite("read the past schema"))?;
             for table in &self.plan.tables {
-                let source = &self.past.connection;
                 match table.name.strip_suffix(&self.suffix) {
                     Some(original) if !self.suffix.is_empty() => {
-                        copy_table_as(source, original, &table.name, &mut sink)?
+                        copy_table_as(source, &table_list, original, &table.name, &mut sink)?
                     }
-                    _ => copy_table(source, &table.name, TextForm::Stored, &mut sink)?,
+                    _ => copy_table(source, &table_list, &table.name, TextForm::Stored, &mut sink)?,
                 }
             }
             self.epilogue.iter().try_for_each(|sql| sink(sql, &[]))
@@ -237,8 +238,9 @@ fn convert_tables(source: &CachedConnection, destination: Connection, cancel: &Q
         execute(sql, &[])?;
     }
     let objects = list_objects(source.connection(), "main").map_err(Error::sqlite("read the past schema"))?;
+    let table_list = TableList::read(source.connection()).map_err(Error::sqlite("read the past schema"))?;
     for table in objects.iter().filter(|object| object.kind == ObjectKind::Table) {
-        copy_table(source, &table.name, TextForm::Utf8, &mut execute)?;
+        copy_table(source, &table_list, &table.name, TextForm::Utf8, &mut execute)?;
     }
     execute("COMMIT", &[])
 }

@@ -7,10 +7,10 @@ use rusqlite::Connection;
 use crate::ffi::connection::is_autoincrement_table;
 use crate::schema::identifier::quote_identifier;
 use crate::schema::objects::{
-    ObjectKind, SELECT_PRIMARY_KEY, SchemaObject, find_rowid_name, list_objects, query_names, query_rows, read_encoding,
+    ObjectKind, SELECT_PRIMARY_KEY, SchemaObject, TableList, TableOptions, find_rowid_name, list_objects, query_names,
+    query_rows, read_encoding,
 };
 
-const SELECT_OPTIONS: &str = "SELECT wr, strict FROM pragma_table_list(?1) WHERE schema='main'";
 const SELECT_COLUMNS: &str = "SELECT name, upper(type), CASE hidden WHEN 2 THEN 'virtual' WHEN 3 THEN 'stored' END \
      FROM pragma_table_xinfo(?1, 'main') ORDER BY cid";
 const SELECT_KEY_INDEX: &str = "SELECT c.name, c.coll FROM pragma_index_list(?1, 'main') AS i, \
@@ -113,11 +113,12 @@ impl Schema {
             tables: Vec::new(),
             foreign_keys: Vec::new(),
         };
+        let table_list = TableList::read(connection)?;
         for object in &schema.objects {
             if object.kind == ObjectKind::Table && !schema.stores_vectors(&object.name) {
-                schema
-                    .tables
-                    .push(Table::read(connection, schema.tables.len(), &object.name)?);
+                let options = table_list.find_options(&object.name)?;
+                let table = Table::read(connection, schema.tables.len(), &object.name, options)?;
+                schema.tables.push(table);
             }
         }
         for child in 0..schema.tables.len() {
@@ -222,9 +223,7 @@ pub(super) fn list_definitions<'o>(objects: &'o [SchemaObject], table: &str) -> 
 }
 
 impl Table {
-    fn read(connection: &Connection, id: usize, name: &str) -> rusqlite::Result<Self> {
-        let (is_without_rowid, is_strict): (bool, bool) =
-            connection.query_row(SELECT_OPTIONS, [name], |row| row.try_into())?;
+    fn read(connection: &Connection, id: usize, name: &str, options: TableOptions) -> rusqlite::Result<Self> {
         let mut table = Self {
             id,
             name: name.to_owned(),
@@ -243,7 +242,7 @@ impl Table {
         for [column, declared_type, generated] in query_rows(connection, SELECT_COLUMNS, [name])? {
             if generated.is_empty() {
                 let (_, collation, ..) = connection.column_metadata(Some("main"), name, column.as_str())?;
-                let is_untyped = is_strict && declared_type == "ANY";
+                let is_untyped = options.is_strict && declared_type == "ANY";
                 table.columns.push(Column {
                     name: column.clone(),
                     sql: quote_identifier(&column),
@@ -264,7 +263,7 @@ impl Table {
         }
         table.identity.extend(&table.primary_key);
         let key_index = query_rows(connection, SELECT_KEY_INDEX, [name])?;
-        if is_without_rowid {
+        if !options.has_rowid {
             for [column, collation] in &key_index {
                 let position = table.find_column(column).ok_or(rusqlite::Error::InvalidQuery)?;
                 table.add_key_column(position, Some(collation));

@@ -7,18 +7,18 @@ use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, SqlError, StepStatus, to_sql_error};
 use crate::schema::identifier::quote_identifier;
 use crate::schema::objects::{
-    SELECT_HAS_ROWID, SELECT_PRIMARY_KEY, SELECT_STORED_COLUMNS, find_hidden_rowid, query_names, query_rows,
-    quote_string,
+    COLUMNS_MAX, SELECT_PRIMARY_KEY, SELECT_STORED_COLUMNS, TableList, TableOptions, find_hidden_rowid, query_names,
+    query_rows, quote_string,
 };
 
 /// Query for a table's definition, followed by its indexes and triggers. Their order determines the order in which the
 /// triggers run.
 const SELECT_DEFINITIONS: &str =
     "SELECT sql FROM sqlite_schema WHERE tbl_name=?1 COLLATE NOCASE AND sql IS NOT NULL ORDER BY type<>'table', rowid";
-/// Query for the stored columns and their types. Outside a STRICT table, `ANY` would convert text to numbers.
-const SELECT_COLUMN_TYPES: &str = "SELECT c.name, iif(t.strict AND c.type='ANY', '', c.type) \
-     FROM pragma_table_list(?1) AS t, pragma_table_xinfo(?1, 'main') AS c \
-     WHERE t.schema='main' AND c.hidden=0 ORDER BY c.cid";
+/// Query for the stored columns and their types. `?2` is true for a STRICT table, outside of which `ANY` would convert
+/// text to numbers.
+const SELECT_COLUMN_TYPES: &str =
+    "SELECT name, iif(?2 AND type='ANY', '', type) FROM pragma_table_xinfo(?1, 'main') WHERE hidden=0 ORDER BY cid";
 const SELECT_HAS_COUNTERS: &str = "SELECT name FROM sqlite_schema WHERE name='sqlite_sequence'";
 const SELECT_COUNTER: &str = "SELECT quote(seq) FROM sqlite_sequence WHERE name=?1 AND typeof(seq)='integer'";
 
@@ -37,6 +37,7 @@ pub(super) type StatementSink<'s> = &'s mut dyn FnMut(&str, &[CellRef<'_>]) -> R
 /// Copies the ordinary table `table` from the main database of `source` to `sink`.
 pub(super) fn copy_table(
     source: &CachedConnection,
+    table_list: &TableList,
     table: &str,
     text_form: TextForm,
     sink: StatementSink<'_>,
@@ -47,7 +48,8 @@ pub(super) fn copy_table(
         return Ok(());
     };
     sink(create_table, &[])?;
-    copy_rows(source, table, table, text_form, sink)?;
+    let options = table_list.find_options(table).map_err(to_read_error)?;
+    copy_rows(source, table, options, table, text_form, sink)?;
     if let Some([counter]) = read_counter(connection, table).map_err(to_read_error)? {
         let name = quote_string(table);
         sink(&format!("DELETE FROM sqlite_sequence WHERE name={name}"), &[])?;
@@ -60,18 +62,18 @@ pub(super) fn copy_table(
 /// other constraints, indexes or triggers. `sink` receives text in the form [`TextForm::Stored`].
 pub(super) fn copy_table_as(
     source: &CachedConnection,
+    table_list: &TableList,
     table: &str,
     copy: &str,
     sink: StatementSink<'_>,
 ) -> Result<(), Error> {
-    sink(
-        &define_copy(source.connection(), table, copy).map_err(to_read_error)?,
-        &[],
-    )?;
-    copy_rows(source, table, copy, TextForm::Stored, sink)
+    let options = table_list.find_options(table).map_err(to_read_error)?;
+    let definition = define_copy(source.connection(), table, options, copy).map_err(to_read_error)?;
+    sink(&definition, &[])?;
+    copy_rows(source, table, options, copy, TextForm::Stored, sink)
 }
 
-fn define_copy(connection: &Connection, table: &str, copy: &str) -> rusqlite::Result<String> {
+fn define_copy(connection: &Connection, table: &str, options: TableOptions, copy: &str) -> rusqlite::Result<String> {
     let define_column = |[name, declared_type]: [String; 2]| {
         let is_plain = declared_type.chars().all(|c| c.is_ascii_alphabetic());
         let declared_type = if is_plain {
@@ -81,15 +83,14 @@ fn define_copy(connection: &Connection, table: &str, copy: &str) -> rusqlite::Re
         };
         format!("{} {declared_type}", quote_identifier(&name))
     };
-    let columns = query_rows(connection, SELECT_COLUMN_TYPES, [table])?;
+    let columns = query_rows(connection, SELECT_COLUMN_TYPES, (table, options.is_strict))?;
     let mut definitions: Vec<String> = columns.into_iter().map(define_column).collect();
     let key = query_names(connection, SELECT_PRIMARY_KEY, [table, "main"])?;
     if !key.is_empty() {
         let key: Vec<String> = key.iter().map(|name| quote_identifier(name)).collect();
         definitions.push(format!("PRIMARY KEY({})", key.join(", ")));
     }
-    let has_rowid = !query_names(connection, SELECT_HAS_ROWID, [table])?.is_empty();
-    let options = if has_rowid { "" } else { " WITHOUT ROWID" };
+    let options = if options.has_rowid { "" } else { " WITHOUT ROWID" };
     Ok(format!(
         "CREATE TABLE {}({}){options}",
         quote_identifier(copy),
@@ -100,11 +101,12 @@ fn define_copy(connection: &Connection, table: &str, copy: &str) -> rusqlite::Re
 fn copy_rows(
     source: &CachedConnection,
     table: &str,
+    options: TableOptions,
     destination: &str,
     text_form: TextForm,
     sink: StatementSink<'_>,
 ) -> Result<(), Error> {
-    let columns = list_columns(source.connection(), table).map_err(to_read_error)?;
+    let columns = list_columns(source.connection(), table, options).map_err(to_read_error)?;
     let columns: Vec<String> = columns.iter().map(|name| quote_identifier(name)).collect();
     let columns = columns.join(",");
     let select = format!("SELECT {columns} FROM main.{} NOT INDEXED", quote_identifier(table));
@@ -150,10 +152,12 @@ fn list_definitions(connection: &Connection, table: &str) -> rusqlite::Result<Ve
     statement.query_map([table], |row| row.get(0))?.collect()
 }
 
-/// Returns the columns to copy. They include the rowid, to which e.g. a full-text index may refer.
-fn list_columns(connection: &Connection, table: &str) -> rusqlite::Result<Vec<String>> {
+/// Returns the columns to copy. If there is room, they include the rowid, to which e.g. a full-text index may refer.
+fn list_columns(connection: &Connection, table: &str, options: TableOptions) -> rusqlite::Result<Vec<String>> {
     let mut columns = query_names(connection, SELECT_STORED_COLUMNS, [table, "main"])?;
-    columns.extend(find_hidden_rowid(connection, table)?.map(str::to_owned));
+    if columns.len() < COLUMNS_MAX {
+        columns.extend(find_hidden_rowid(connection, table, options)?.map(str::to_owned));
+    }
     Ok(columns)
 }
 

@@ -582,3 +582,29 @@ fn vector_table_is_restored_after_one_of_its_chunks_was_deleted() {
     extensions.install_for_writes(&mut restored, &fill).unwrap();
     assert_same_rows(&fixture, &restored, "SELECT * FROM v WHERE e MATCH '[0]' AND k = 3");
 }
+
+#[test]
+fn broken_view_is_dumped_and_does_not_multiply_the_time() {
+    let names = Vec::from_iter((0..600).map(|number| format!("t{number}")));
+    let names = Vec::from_iter(names.iter().map(String::as_str));
+    let tables = Vec::from_iter(names.iter().map(|name| format!("CREATE TABLE {name}(a);")));
+    let fixture = Fixture::new(&format!(
+        "BEGIN; {} CREATE VIRTUAL TABLE f USING fts5(a); COMMIT",
+        tables.concat()
+    ));
+    let measure = |tables: &[&str]| {
+        let durations = (0..3).map(|_| {
+            let started = Instant::now();
+            fixture.dump(tables);
+            started.elapsed()
+        });
+        durations.min().unwrap()
+    };
+    let before = [measure(&[]), measure(&names)];
+    let view = "CREATE VIEW report AS SELECT * FROM dropped";
+    fixture.writer.execute_batch(view).unwrap();
+    assert!(fixture.dump(&[]).contains(view));
+    for (before, after) in before.into_iter().zip([measure(&[]), measure(&names)]) {
+        assert!(after < 10 * before, "{before:?} without the view, {after:?} with it");
+    }
+}
