@@ -8,6 +8,7 @@ use protocol::request::StatementResult;
 use rusqlite::Connection;
 
 use crate::error::Error;
+use crate::schema::objects::COLUMNS_MAX;
 use crate::undo::history::{History, refuse};
 use crate::undo::journal::{Event, Period};
 use crate::undo::row::{Operation, RaceOutcome, decode_conflict, read_rowid};
@@ -62,7 +63,16 @@ impl Rehearsal<'_> {
             rules.classify(writer, &mut target)?;
             targets.push(target);
         }
-        Ok(Script::new(schema, targets))
+        let script = Script::new(schema, targets);
+        for Target { table, .. } in &script.targets {
+            if script.define_stage_columns(table).len() > COLUMNS_MAX {
+                let name = &table.name;
+                return refuse(format!(
+                    "table {name} has too many columns for an undo; to leave that table alone, add --except {name}"
+                ));
+            }
+        }
+        Ok(script)
     }
 
     fn describe_target<'s>(&self, table: &'s Table) -> Result<Target<'s>, Error> {

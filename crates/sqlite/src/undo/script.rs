@@ -28,6 +28,10 @@ const INSERT: u8 = Operation::Insert as u8;
 const UPDATE: u8 = Operation::Update as u8;
 const DELETE: u8 = Operation::Delete as u8;
 
+/// Number of conditions per parenthesized group. Each AND of a chain counts toward SQLite's limit on the depth of an
+/// expression, which a comparison of 500 columns would exceed.
+const CONDITIONS_PER_GROUP: usize = 32;
+
 /// A table with rows to revert.
 pub(super) struct Target<'a> {
     pub table: &'a Table,
@@ -99,11 +103,10 @@ pub(super) fn name_stage(table: &Table) -> String {
 }
 
 /// Lists the staging columns that are filled from the journal.
-pub(super) fn list_staged_columns(table: &Table) -> String {
-    let cells = join(0..table.columns.len(), ", ", |column| {
-        format!("before{column}, after{column}")
-    });
-    format!("n, op, mask, conflict, has_twin, is_pinned, orphan_bits, first_index, {cells}")
+pub(super) fn list_staged_columns(table: &Table) -> Vec<String> {
+    let fixed = "n op mask conflict has_twin is_pinned orphan_bits first_index".split(' ');
+    let cells = (0..table.columns.len()).flat_map(|column| [format!("before{column}"), format!("after{column}")]);
+    fixed.map(str::to_owned).chain(cells).collect()
 }
 
 /// One step in passing a new ID on to the rows that reference it.
@@ -168,20 +171,20 @@ impl<'a> Script<'a> {
             sql.push(format!("INSERT INTO {guard} {is_unchanged}"));
         }
         for Target { table, .. } in &self.targets {
-            let mut columns = vec![list_staged_columns(table).replacen("n,", "n INTEGER PRIMARY KEY,", 1)];
-            columns.extend(
-                self.list_movable_columns(table.id)
-                    .iter()
-                    .map(|column| format!("moved{column}")),
-            );
-            columns.extend(self.list_keys_of(table).map(|key| format!("parent{} INTEGER", key.id)));
-            sql.push(format!(
-                "CREATE TEMP TABLE {}({})",
-                name_stage(table),
-                columns.join(", ")
-            ));
+            let columns = self.define_stage_columns(table).join(", ");
+            sql.push(format!("CREATE TEMP TABLE {}({columns})", name_stage(table)));
         }
         sql
+    }
+
+    /// Returns the definition of each column of the staging table for `table`.
+    pub fn define_stage_columns(&self, table: &Table) -> Vec<String> {
+        let mut columns = list_staged_columns(table);
+        columns[0] += " INTEGER PRIMARY KEY";
+        let movable = self.list_movable_columns(table.id);
+        columns.extend(movable.iter().map(|column| format!("moved{column}")));
+        columns.extend(self.list_keys_of(table).map(|key| format!("parent{} INTEGER", key.id)));
+        columns
     }
 
     /// Optionally before step 2: omits the updated rows that were edited or deleted after planning. A row that reverts a
@@ -204,10 +207,10 @@ impl<'a> Script<'a> {
                     table.sql, table.key[0].sql
                 ));
             }
-            let mut condition = format!("s.op={UPDATE} AND NOT {}", has_same_row(table, "after"));
-            for column in table.references.iter().flatten() {
-                condition += &format!(" AND NOT {}", is_staged(*column));
-            }
+            let references = table.references.iter().flatten().map(|column| is_staged(*column));
+            let exclusions = [has_same_row(table, "after")].into_iter().chain(references);
+            let is_edited = join_conditions(exclusions, |exclusion| format!("NOT {exclusion}"));
+            let condition = format!("s.op={UPDATE} AND {is_edited}");
             sql.push(format!("DELETE FROM {} AS s WHERE {condition}", name_stage(table)));
         }
         sql
@@ -479,7 +482,7 @@ impl<'a> Script<'a> {
                 "CREATE INDEX temp.quorlite_undo_updated{} ON {stage}({columns})",
                 key.id
             ));
-            let same_row = join(child.key_positions(), " AND ", |column| {
+            let same_row = join_conditions(child.key_positions(), |column| {
                 format!("s.after{column}=+x.{}", child.columns[column].sql)
             });
             let is_reverted = join(&key.child_columns, " OR ", |column| {
@@ -541,7 +544,7 @@ impl<'a> Script<'a> {
             format!("{name}=iif({is_changed}, s.before{column}, x.{name})")
         });
         let movable = self.list_movable_columns(table.id);
-        let is_reverted = join(0..table.columns.len(), " AND ", |column| {
+        let is_reverted = join_conditions(0..table.columns.len(), |column| {
             let is_same = has_same_cell(table, "before", column);
             if !movable.contains(&column) {
                 return is_same;
@@ -642,7 +645,7 @@ impl<'a> Script<'a> {
     /// Returns the condition that a real parent exists. `format_value` returns the value of a column of the child.
     fn has_parent(&self, key: &ForeignKey, format_value: impl Fn(usize) -> String) -> String {
         let parent = self.parent(key);
-        let matches = join(key.column_pairs(), " AND ", |(from, to)| {
+        let matches = join_conditions(key.column_pairs(), |(from, to)| {
             format!("p.{}=+{}", parent.columns[to].sql, format_value(from))
         });
         format!("EXISTS(SELECT 1 FROM {} p WHERE {matches})", parent.sql)
@@ -722,7 +725,7 @@ fn keep_replacements(table: &Table) -> [String; 2] {
     let stage = name_stage(table);
     let key = table.visible_key();
     let collate = |column: &usize| collate_old_cell(table, *column);
-    let same_key = join(&key, " AND ", |column| format!("r.{}=s.after{column}", collate(column)));
+    let same_key = join_conditions(&key, |column| format!("r.{}=s.after{column}", collate(column)));
     [
         format!(
             "CREATE INDEX temp.{stage}_skipped ON {stage}({}) WHERE op={INSERT}",
@@ -796,9 +799,7 @@ fn is_key_reused(target: &Target<'_>) -> String {
 /// Marks all but the last deleted row with each primary key. Otherwise, the oldest row would displace the later values.
 fn check_repeated_primary_keys(table: &Table) -> String {
     let key = join(&table.primary_key, ", ", |column| collate_old_cell(table, *column));
-    let has_key = join(&table.primary_key, " AND ", |column| {
-        format!("s.before{column} NOT NULL")
-    });
+    let has_key = join_conditions(&table.primary_key, |column| format!("s.before{column} NOT NULL"));
     let condition = format!("s.op={INSERT} AND {has_key} AND {}", has_successor(table, &key));
     mark(table, ConflictKind::ReusedId, &condition)
 }
@@ -835,7 +836,7 @@ fn mark(table: &Table, kind: ConflictKind, condition: &str) -> String {
 }
 
 fn locate_row(table: &Table, side: &str) -> String {
-    join(&table.key, " AND ", |column| {
+    join_conditions(&table.key, |column| {
         format!("x.{}=+s.{side}{}", column.sql, column.position)
     })
 }
@@ -849,9 +850,7 @@ fn has_row(table: &Table, side: &str, condition: &str) -> String {
 }
 
 fn has_same_row(table: &Table, side: &str) -> String {
-    let same_cells = join(0..table.columns.len(), " AND ", |column| {
-        has_same_cell(table, side, column)
-    });
+    let same_cells = join_conditions(0..table.columns.len(), |column| has_same_cell(table, side, column));
     has_row(table, side, &same_cells)
 }
 
@@ -876,7 +875,7 @@ fn read_role(column: usize) -> String {
 
 /// Returns the condition that the staged row gets back a reference without NULLs.
 fn restores_reference(key: &ForeignKey) -> String {
-    join(&key.child_columns, " AND ", |column| {
+    join_conditions(&key.child_columns, |column| {
         format!("{} AND s.before{column} NOT NULL", is_staged(*column))
     })
 }
@@ -899,8 +898,16 @@ fn match_staged_reference(key: &ForeignKey) -> String {
 
 /// Compares the row `k` of a key table with one value for each of `columns`.
 fn match_key<C>(columns: &[C], format_value: impl Fn(&C) -> String) -> String {
-    join(columns.iter().enumerate(), " AND ", |(part, column)| {
+    join_conditions(columns.iter().enumerate(), |(part, column)| {
         format!("k.key{part}=+{}", format_value(column))
+    })
+}
+
+/// Returns the conjunction of one condition for each of `items`.
+fn join_conditions<T>(items: impl IntoIterator<Item = T>, format_condition: impl Fn(T) -> String) -> String {
+    let conditions = Vec::from_iter(items.into_iter().map(format_condition));
+    join(conditions.chunks(CONDITIONS_PER_GROUP), " AND ", |group| {
+        format!("({})", group.join(" AND "))
     })
 }
 

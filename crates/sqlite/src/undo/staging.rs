@@ -79,7 +79,7 @@ fn stage_rows(
     let mut insert = Insert::new(format!(
         "INSERT INTO {}({})",
         name_stage(table),
-        list_staged_columns(table)
+        list_staged_columns(table).join(", ")
     ));
     // A rehearsal also examines the history of the referenced keys.
     let key = if purpose == Purpose::Rehearsal {

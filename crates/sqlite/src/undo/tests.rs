@@ -1,6 +1,7 @@
 //! Tests undos on one database, which is both the cluster's database and the private copy.
 
 mod examples;
+mod large_schemas;
 mod oracle;
 mod several_entries;
 
