@@ -36,6 +36,7 @@ use crate::read::pool::ReaderPool;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 use crate::schema::fts5_layout::Fts5Tables;
 use crate::schema::identifier::quote_identifier;
+use crate::schema::objects::COLUMNS_MAX;
 use crate::schema::virtual_tables;
 use crate::storage::disk;
 use crate::storage::generations::Generation;
@@ -117,7 +118,7 @@ enum RowOrderKey {
     /// The rowid. Contains a name from [`ROWID_NAMES`] that none of the table's columns uses.
     Rowid(&'static str),
     /// The rowid, in a table where it cannot be selected because the table has a column for every name in
-    /// [`ROWID_NAMES`].
+    /// [`ROWID_NAMES`], or because its [`COLUMNS_MAX`] stored columns leave no room in the result.
     Shadowed,
     /// The primary key of a `WITHOUT ROWID` table.
     Primary(Vec<KeyColumn>),
@@ -281,7 +282,11 @@ impl ContentSnapshot {
     fn describe_table(&self, name: String, has_rowid: bool) -> Result<Table, SqlError> {
         let columns = self.query_strings(SELECT_COLUMNS, &name)?;
         if has_rowid {
-            let key = RowOrderKey::for_rowid(&columns);
+            let key = if columns.len() < COLUMNS_MAX {
+                RowOrderKey::for_rowid(&columns)
+            } else {
+                RowOrderKey::Shadowed
+            };
             return Ok(Table { name, columns, key });
         }
         let mut key = Vec::new();

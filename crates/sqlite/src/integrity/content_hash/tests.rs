@@ -442,3 +442,29 @@ fn single_range_has_the_hash_of_a_database_without_full_text_indexes() {
     let fixture = Fixture::new(&format!("{SCHEMA}; DROP TABLE f"));
     assert_eq!(fixture.verify().content_hash, fixture.hash());
 }
+
+#[test]
+fn table_with_the_maximum_number_of_columns_is_hashed_and_verified() {
+    let others = Vec::from_iter((1..2000).map(|number| format!("c{number}"))).join(", ");
+    for (key, options) in [("", ""), ("INTEGER PRIMARY KEY", ""), ("PRIMARY KEY", "WITHOUT ROWID")] {
+        let fixture = Fixture::new(&format!(
+            "CREATE TABLE t(id {key}, {others}) {options}; INSERT INTO t(id) VALUES(1), (2)"
+        ));
+        let (hash, verified) = (fixture.hash(), fixture.verify());
+        assert_eq!(verified.integrity, IntegrityStatus::Intact);
+        fixture.execute_sql("UPDATE t SET c1999=1 WHERE id=2");
+        assert_ne!(fixture.hash(), hash);
+        assert_ne!(fixture.verify().content_hash, verified.content_hash);
+    }
+}
+
+#[test]
+fn rowid_is_hashed_if_it_fits_into_the_result() {
+    let columns = Vec::from_iter((0..1999).map(|number| format!("c{number}"))).join(", ");
+    let fixture = Fixture::new(&format!(
+        "CREATE TABLE t({columns}, computed AS (1)); INSERT INTO t(c0) VALUES(1)"
+    ));
+    let hash = fixture.hash();
+    fixture.execute_sql("UPDATE t SET rowid=2");
+    assert_ne!(fixture.hash(), hash);
+}
