@@ -10,6 +10,7 @@ use crate::ffi::connection;
 use crate::limits::accounting;
 use crate::limits::accounting::ScanDenial;
 use crate::schema::fts5_layout::Fts5Tables;
+use crate::schema::objects::{query_names, quote_string};
 use crate::schema::virtual_tables;
 use crate::storage::read_ahead::ScanScope;
 
@@ -151,9 +152,14 @@ pub(crate) fn check_tables(connection: &Connection, tables: &[String]) -> rusqli
 /// Returns the suffixes that identify integrity check messages about an index with an unknown collation. SQLite cannot
 /// search such an index, so these messages do not indicate corruption.
 fn list_ignored_message_suffixes(connection: &Connection, pragma: &str) -> rusqlite::Result<Vec<String>> {
-    // Preparing the check resolves every collation, which registers a placeholder for each unknown collation. An error
-    // can be ignored here, because the check itself will then fail too.
-    drop(connection.prepare(&format!("PRAGMA {pragma}")));
+    // Preparing the check resolves every collation, which registers a placeholder for each unknown collation.
+    if connection.prepare(&format!("PRAGMA {pragma}")).is_err() {
+        // SQLite has stopped, e.g. at an unknown function, but the other tables will still be checked one by one. An
+        // error can be ignored here, because the check of that table will then fail too.
+        for table in query_names(connection, SELECT_TABLE_NAMES, [])? {
+            drop(connection.prepare(&format!("PRAGMA {pragma}({})", quote_string(&table))));
+        }
+    }
     let mut suffixes = Vec::new();
     for collation in connection::placeholder_collations(connection)? {
         let mut statement = connection.prepare(SELECT_INDEXES_WITH_COLLATION)?;

@@ -224,3 +224,23 @@ fn unknown_collation_does_not_hide_corruption_in_other_indexes() {
         find_corruption()
     );
 }
+
+#[test]
+fn unknown_function_does_not_make_an_unknown_collation_look_like_corruption() {
+    let page = "CREATE TABLE page(title); CREATE INDEX by_slug ON page(lower(title));";
+    let contact = "CREATE TABLE contact(name COLLATE nocase); CREATE INDEX by_name ON contact(name);
+                   INSERT INTO contact VALUES('a'), ('B'), ('c'), ('D');";
+    for tables in [[page, contact], [contact, page]] {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("app.sqlite");
+        let connection = Connection::open(&path).unwrap();
+        connection.execute_batch(&tables.concat()).unwrap();
+        connection
+            .set_db_config(DbConfig::SQLITE_DBCONFIG_WRITABLE_SCHEMA, true)
+            .unwrap();
+        let change = "UPDATE sqlite_schema SET sql=replace(replace(sql, 'nocase', 'anycase'), 'lower', 'slug')";
+        connection.execute_batch(change).unwrap();
+        drop(connection);
+        validate(&path, &DatabaseOptions::default(), || true).unwrap();
+    }
+}
