@@ -18,8 +18,12 @@ use crate::syntax::quote_identifier;
 
 const SELECT_DEFINITIONS: &str = "SELECT name, sql FROM sqlite_schema WHERE sql IS NOT NULL \
                                   AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND name <> 'quorlite_migrations'";
+const SELECT_TABLES: &str = "SELECT name FROM pragma_table_list WHERE schema = 'main' AND type IN ('table', 'virtual') \
+                             AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND name <> 'quorlite_migrations'";
+/// A virtual table whose module is missing would fail this query. Only such a table still has no `ncol` after the row
+/// count queries have used all tables.
 const SELECT_COLUMNS: &str = "SELECT t.name, c.name FROM pragma_table_list t, pragma_table_info(t.name, 'main') c \
-                              WHERE t.schema = 'main' AND t.type IN ('table', 'virtual') \
+                              WHERE t.schema = 'main' AND t.type IN ('table', 'virtual') AND t.ncol > 0 \
                               AND t.name NOT LIKE 'sqlite\\_%' ESCAPE '\\' AND t.name <> 'quorlite_migrations'";
 
 /// What the pending migrations would change.
@@ -79,7 +83,7 @@ pub fn run(
         status == StatusCode::BAD_REQUEST,
         "the server does not support dry runs; no migration was executed"
     );
-    let existing = query(client, SELECT_COLUMNS)?;
+    let existing = query(client, SELECT_TABLES)?;
     let mut tables: BTreeSet<String> = existing
         .iter()
         .map(|row| text_at(row, 0).to_ascii_lowercase())

@@ -36,6 +36,15 @@ pub fn query_rows_at_level(
     fetch_rows(client, body, level, RequestTimeout::Default, transaction)
 }
 
+/// Runs `queries` on the node's local database with a short timeout, and returns the rows of those that succeed.
+pub fn query_rows_ignoring_errors(client: &ApiClient, queries: &[&str]) -> Result<Vec<Vec<String>>, ClientError> {
+    let path = make_query_path("none");
+    let request = OutgoingRequest::post(&path, make_json_body(queries)).with_timeout(RequestTimeout::Short);
+    let mut rows = RowCollector::default();
+    results::parse_response(client.fetch(&request)?, &mut rows)?;
+    Ok(rows.rows)
+}
+
 /// Returns the rows of `EXPLAIN QUERY PLAN` for `statement`, with NULL as the value of each parameter. The plan of a
 /// write depends on the `session`'s foreign key setting.
 pub fn query_plan(

@@ -1,13 +1,15 @@
 //! Caches the names of tables and columns, for tab completion and for suggestions after an error.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use sql_syntax::{TokenKind, lex};
 
-use crate::client::{ApiClient, RequestTimeout};
-use crate::shell::query::query_rows;
+use crate::client::{ApiClient, ClientError, RequestTimeout};
+use crate::shell::query::{query_rows, query_rows_ignoring_errors};
+use crate::syntax::quote_literal;
 
 #[cfg(test)]
 mod tests;
@@ -15,8 +17,10 @@ mod tests;
 /// How long table and column names are cached. The cache must expire, because other clients can change the schema.
 const SCHEMA_CACHE_TTL: Duration = Duration::from_secs(10);
 
-/// A query that lists all tables and views with their columns.
-const SCHEMA_QUERY: &str = "SELECT m.name, c.name FROM sqlite_master m, pragma_table_info(m.name) c \
+/// A query that lists all tables with their columns, and all views and virtual tables without. A view that does not
+/// compile, or a table whose module is missing, would otherwise fail the whole query.
+const SCHEMA_QUERY: &str = "SELECT m.name, c.name FROM sqlite_master m \
+    LEFT JOIN pragma_table_info(CASE WHEN m.sql LIKE 'CREATE TABLE%' THEN m.name END) c \
     WHERE m.type IN ('table', 'view') AND m.name NOT LIKE 'sqlite_%' ORDER BY m.name, c.cid";
 
 /// Tables and views with their columns.
@@ -78,20 +82,34 @@ impl SchemaCache {
         {
             return Rc::clone(names);
         }
-        let Ok(rows) = query_rows(&self.client, SCHEMA_QUERY, RequestTimeout::Short, None) else {
+        let Ok(names) = self.fetch_names() else {
             return Rc::default();
         };
-        let mut names = SchemaNames::default();
-        for mut row in rows {
-            let column = row.pop().unwrap_or_default();
-            let table = row.pop().unwrap_or_default();
-            match names.0.last_mut() {
-                Some((last, columns)) if *last == table => columns.push(column),
-                _ => names.0.push((table, vec![column])),
-            }
-        }
         let names = Rc::new(names);
         *self.cached.borrow_mut() = Some((Instant::now(), Rc::clone(&names)));
         names
+    }
+
+    fn fetch_names(&self) -> Result<SchemaNames, ClientError> {
+        let mut rows = query_rows(&self.client, SCHEMA_QUERY, RequestTimeout::Short, None)?;
+        let mut queries = Vec::new();
+        for row in &rows {
+            if let [table, column] = &row[..]
+                && column.is_empty()
+            {
+                let table = quote_literal(table);
+                queries.push(format!("SELECT {table}, name FROM pragma_table_info({table})"));
+            }
+        }
+        if !queries.is_empty() {
+            let queries = Vec::from_iter(queries.iter().map(String::as_str));
+            rows.extend(query_rows_ignoring_errors(&self.client, &queries)?);
+        }
+        let mut tables = BTreeMap::<String, Vec<String>>::new();
+        for mut row in rows {
+            let column = row.pop().filter(|column| !column.is_empty());
+            tables.entry(row.pop().unwrap_or_default()).or_default().extend(column);
+        }
+        Ok(SchemaNames(tables.into_iter().collect()))
     }
 }

@@ -245,6 +245,25 @@ fn fixing_one_foreign_key_violation_does_not_hide_a_new_one() {
 }
 
 #[test]
+fn a_dry_run_skips_only_the_table_whose_module_is_missing() {
+    let node = Node::start();
+    let dump = node.write_file(
+        "dump.sql",
+        "CREATE VIRTUAL TABLE early USING fts5(a); CREATE TABLE t AS SELECT 1 AS a; PRAGMA writable_schema=ON;
+         INSERT INTO sqlite_schema(type,name,tbl_name,rootpage,sql)
+         VALUES('table','odd','odd',0,'CREATE VIRTUAL TABLE odd USING missing(a)'); PRAGMA writable_schema=OFF;
+         CREATE VIRTUAL TABLE late USING fts5(a); CREATE VIEW broken AS SELECT * FROM dropped;",
+    );
+    node.execute(&format!(".restore {dump}"));
+    let directory = Directory::new(&[("1.sql", "DELETE FROM t; CREATE VIRTUAL TABLE new USING fts5(a)")]);
+    let report = directory.run(node.port, &["--dry-run"]);
+    assert_eq!(summarize(&report), ["tested 1"]);
+    let names = Vec::from_iter(report["rows"].as_array().unwrap().iter().map(|row| &row["name"]));
+    assert_eq!(names, ["early", "late", "new", "t"]);
+    assert_eq!(report["warnings"], json!(["table t would lose 1 of its 1 row(s)"]));
+}
+
+#[test]
 fn a_dry_run_reports_changes_and_data_loss_and_changes_nothing() {
     let node = Node::start_with(&["-fk"]);
     node.execute(PARENT_AND_CHILD);

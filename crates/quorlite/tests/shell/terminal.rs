@@ -290,6 +290,22 @@ fn tab_key_completes_names_and_typos_are_underlined() {
 }
 
 #[test]
+fn broken_view_does_not_hide_other_names() {
+    let node = start_node_with_pet_table();
+    node.execute(
+        "CREATE VIEW early AS SELECT 1 AS alpha; CREATE VIEW broken AS SELECT * FROM dropped;
+         CREATE VIEW late AS SELECT 1 AS omega; CREATE VIRTUAL TABLE notes USING fts5(content_text)",
+    );
+    let mut terminal = Terminal::open(&node, 80, &[]);
+    terminal.enter_until_shown(&format!("select nic{TAB} from pe{TAB};"), "select nick from pet;");
+    for (table, column) in [("early", "alpha"), ("late", "omega"), ("notes", "content_text")] {
+        let line = format!("SELECT {column}x FROM {table};");
+        terminal.enter_until_shown(&line, &format!("Did you mean {column}?"));
+    }
+    terminal.exit();
+}
+
+#[test]
 fn ctrl_c_cancels_the_statement_without_exiting() {
     let node = start_node_with_pet_table();
     let mut terminal = Terminal::open(&node, 80, &[]);
