@@ -73,7 +73,8 @@ export async function readPage(table: Table, filter: string, cursor: PageCursor,
     ? ` ORDER BY ${key.map((column) => `${column} ${isAscending ? "ASC" : "DESC"}`).join(", ")}`
     : "";
   const where = conditions.length ? ` WHERE ${conditions.join(" AND ")}` : "";
-  const sql = `SELECT ${[...key, ...columns].join(", ")} FROM ${quoteIdentifier(table.name)}${where}${order} LIMIT ${PAGE_ROWS + 1}`;
+  // A view that does not compile has no columns. With `*`, the query fails with the reason.
+  const sql = `SELECT ${[...key, ...columns].join(", ") || "*"} FROM ${quoteIdentifier(table.name)}${where}${order} LIMIT ${PAGE_ROWS + 1}`;
   const [result] = await queryRows([{ sql, values }], `&level=${level}`);
   const rows = (result?.rows ?? []).map((cells) => ({
     key: cells.slice(0, key.length),

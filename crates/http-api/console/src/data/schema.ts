@@ -1,7 +1,9 @@
 // Loads the database schema: tables, columns, keys, indexes and triggers.
 
 import { signal } from "@preact/signals";
-import { type Level, queryRows, type Rows } from "../api/sql";
+import type { Cell } from "../api/rows";
+import { type Level, queryRows, type Rows, STORED_VALUES, sendStatements } from "../api/sql";
+import { sqlLiteral } from "../ui/cell";
 
 export interface Column {
   name: string;
@@ -52,11 +54,12 @@ export const schema = signal<Schema | null>(null);
 /** The error from the last attempt to load the schema. */
 export const schemaError = signal("");
 
+const SELECT_COLUMNS = `SELECT m.name, c.name, c.type, c."notnull", c.dflt_value, c.pk, c.hidden FROM sqlite_schema m JOIN pragma_table_xinfo(m.name) c`;
+
 const QUERIES = [
   `SELECT l.name, l.type, l.wr, coalesce(m.sql, '') FROM pragma_table_list l JOIN sqlite_schema m ON m.name = l.name AND m.type IN ('table', 'view')
    WHERE l.schema = 'main' AND l.type <> 'shadow' AND l.name NOT LIKE 'sqlite\\_%' ESCAPE '\\' ORDER BY l.name COLLATE NOCASE`,
-  `SELECT m.name, c.name, c.type, c."notnull", c.dflt_value, c.pk, c.hidden FROM sqlite_schema m JOIN pragma_table_xinfo(m.name) c
-   WHERE m.type IN ('table', 'view') ORDER BY m.name, c.cid`,
+  `${SELECT_COLUMNS} WHERE m.sql LIKE 'CREATE TABLE%' ORDER BY m.name, c.cid`,
   `SELECT m.name, f.id, f."from", f."table", f."to", f.on_delete FROM sqlite_schema m JOIN pragma_foreign_key_list(m.name) f WHERE m.type = 'table' ORDER BY m.name, f.id DESC, f.seq`,
   `SELECT m.name, i.name, i."unique", i.origin, c.name FROM sqlite_schema m JOIN pragma_index_list(m.name) i JOIN pragma_index_info(i.name) c
    WHERE m.type = 'table' ORDER BY m.name, i.name, c.seqno`,
@@ -129,11 +132,33 @@ export const primaryKeyColumns = (table: Table | undefined): string[] =>
     .map((column) => column.name);
 
 /**
+ * Reads the columns of each view and virtual table among `tables` with a query of its own. A view that does not compile,
+ * or a table whose module is missing, then has no columns, and does not hide the other tables.
+ */
+async function readOtherColumns(tables: Cell[][], level: Level): Promise<Cell[][]> {
+  const statements = tables
+    .filter(([, type]) => type !== "table")
+    .map(([name]) => ({ sql: `${SELECT_COLUMNS} WHERE m.type <> 'trigger' AND m.name = ${sqlLiteral(text(name))}` }));
+  const columns: Cell[][] = [];
+  if (statements.length === 0) return columns;
+  const path = `/db/query?${STORED_VALUES}&skip_statistics&level=${level}`;
+  const response = await sendStatements(path, statements, (_index, _header, rows) => {
+    columns.push(...rows);
+    return true;
+  });
+  if (response.error) throw new Error(response.error);
+  return columns;
+}
+
+/**
  * Reloads the schema. If that fails, e.g. because there is no leader, it falls back to a local read at level `none`.
  */
 export async function readSchema(level: Level = "weak"): Promise<void> {
   try {
-    schema.value = buildSchema(await queryRows(QUERIES, `&level=${level}`));
+    const results = await queryRows(QUERIES, `&level=${level}`);
+    const [tables, columns] = results;
+    if (tables && columns) columns.rows = columns.rows.concat(await readOtherColumns(tables.rows, level));
+    schema.value = buildSchema(results);
     schemaError.value = "";
   } catch (error) {
     if (level !== "none") return readSchema("none");

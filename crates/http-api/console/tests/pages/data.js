@@ -78,6 +78,27 @@ export const data = {
     await execute(url, `DROP TABLE ${name}`);
   },
 
+  "data page shows the other tables and views if a view is broken": async ({ nodes, leader, execute, open }) => {
+    const url = nodes[await leader()];
+    const views = { early: "'first' AS word", broken: "* FROM dropped", late: "'last' AS word" };
+    await execute(url, ...Object.entries(views).map(([name, query]) => `CREATE VIEW ${name} AS SELECT ${query}`));
+    const { page } = await openData({ nodes, leader, execute, open });
+    for (const [name, text] of Object.entries({
+      early: "first",
+      broken: "no such table: main.dropped",
+      late: "last",
+    })) {
+      await page.getByRole("navigation", { name: "Tables" }).getByRole("link", { name }).click();
+      await page
+        .getByText(text, { exact: name !== "broken" })
+        .first()
+        .waitFor();
+    }
+    page.check();
+    await page.close();
+    await execute(url, ...Object.keys(views).map((name) => `DROP VIEW ${name}`));
+  },
+
   "data page paginates by key": async (world) => {
     const { page } = await openData(world);
     await page.getByText("1–200 of 450, sorted by id descending").waitFor();
