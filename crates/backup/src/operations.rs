@@ -24,7 +24,9 @@ use protocol::entry::{LoadFormat, SettingsChange};
 use protocol::request::{ReadLevel, ReplyOutcome, WriteReply};
 use service::backup_requests::AUTO_BACKUPS_OFF_MESSAGE;
 use service::message::{BackupPurpose, BackupRequest, TakeBackupRequest};
-use service::transfer::{BackupOrigin, check_disk_space, describe_user, reserve_backup_resources, stream_backup_of};
+use service::transfer::{
+    BackupOrigin, check_disk_space, check_vacuum_space, describe_user, reserve_backup_resources, stream_backup_of,
+};
 use service::{
     Caller, CancelOnDrop, Error, FailureKind, LoadUpload, NonLeaderPolicy, Permission, ResponseBody, Service, audit,
     authorize,
@@ -383,6 +385,8 @@ impl Backups {
     ) -> Result<ResponseBody, Error> {
         let result = async {
             let past = self.recover(caller, request, &Progress::default()).await?;
+            // The current database stands in for the past state, as it does in the estimate for the rebuild.
+            check_vacuum_space(self.service.node(), &backup).await?;
             Ok(stream_backup_of(past, &backup).await?.body)
         };
         let result = result.await;

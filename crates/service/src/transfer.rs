@@ -52,6 +52,9 @@ const BACKUP_MEMORY_BYTES: usize = 3 * 1024 * 1024;
 /// Disk space needed for a vacuumed backup, as a multiple of the database size.
 const VACUUM_SPACE_FACTOR: u64 = 2;
 
+const AUTO_VACUUM_ADVICE: &str = "free some disk space, or take a backup that needs no copy: a SQL dump (--sql, or \
+    fmt=sql in the API), or an automatic backup with `continuous`";
+
 /// How long a follower may take to catch up with the leader before it forwards the backup request to the leader
 /// instead.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -159,9 +162,8 @@ pub struct BackupStream {
 }
 
 /// Starts a backup of the local database. Returns the backup's byte stream together with its revision, which
-/// identifies the version of the database's content.
+/// identifies the version of the database's content. Does not call [`check_vacuum_space`].
 pub async fn stream_local_backup(node: &Node, backup: BackupRequest) -> Result<BackupStream, Error> {
-    check_vacuum_space(node, &backup)?;
     Ok(stream_backup(node.clone(), backup_kind(&backup), backup.compress, None).await?)
 }
 
@@ -220,7 +222,7 @@ async fn start_confirmed_backup(
 
 /// Starts a backup of the local database for a client. Resolves when the first bytes are ready.
 async fn start_local_backup(node: &Node, backup: &BackupRequest) -> Result<BackupStream, store::Error> {
-    check_vacuum_space(node, backup)?;
+    check_vacuum_space(node, backup).await?;
     stream_backup_of(node.clone(), backup).await
 }
 
@@ -243,21 +245,35 @@ pub fn reserve_backup_resources() -> Result<BackupResources, store::Error> {
     })
 }
 
-/// Rejects a vacuumed backup if there is not enough disk space for its temporary copy of the database. Otherwise the
-/// copy could fill the disk, and the node would start rejecting writes.
-fn check_vacuum_space(node: &Node, backup: &BackupRequest) -> Result<(), store::Error> {
-    if backup.form() != BackupFormat::Compact {
+/// Rejects a backup if there is not enough disk space for its temporary copies of the database. Otherwise the copies
+/// could fill the disk, and the node would start rejecting writes.
+///
+/// A SQLite file needs a copy if it is vacuumed, or if the database uses `auto_vacuum`. With both, the copy for
+/// `auto_vacuum` is released before the vacuuming needs its second copy.
+pub async fn check_vacuum_space(node: &Node, backup: &BackupRequest) -> Result<(), store::Error> {
+    let copies = match backup.form() {
+        BackupFormat::Sql => return Ok(()),
+        BackupFormat::Compact => VACUUM_SPACE_FACTOR,
+        BackupFormat::Wal | BackupFormat::Rollback => 1,
+    };
+    node.storage().measure_free_space().await?;
+    let needed = copies * std::fs::metadata(node.status().database).map_or(0, |metadata| metadata.len());
+    let Some(available) = node.storage().find_insufficient_headroom(needed) else {
         return Ok(());
-    }
-    let database_bytes = std::fs::metadata(node.status().database).map_or(0, |metadata| metadata.len());
-    let needed = VACUUM_SPACE_FACTOR * database_bytes;
-    if let Some(available) = node.storage().find_insufficient_headroom(needed) {
-        return Err(store::Error::ApplyOutOfDiskSpace(format!(
-            "not enough disk space for a vacuumed backup: {needed} bytes needed, {available} available; retry \
-             without `vacuum`"
-        )));
-    }
-    Ok(())
+    };
+    let (subject, advice) = if node.storage().uses_auto_vacuum().await? {
+        (
+            "the temporary copy that a backup with auto_vacuum needs",
+            AUTO_VACUUM_ADVICE,
+        )
+    } else if backup.form() == BackupFormat::Compact {
+        ("a vacuumed backup", "retry without `vacuum`")
+    } else {
+        return Ok(());
+    };
+    Err(store::Error::ApplyOutOfDiskSpace(format!(
+        "not enough disk space for {subject}: {needed} bytes needed, {available} available; {advice}"
+    )))
 }
 
 fn backup_kind(backup: &BackupRequest) -> BackupKind {

@@ -6,8 +6,9 @@ use std::time::Duration;
 use common::duration::format_duration;
 use futures_util::{StreamExt, TryStreamExt};
 use service::message::{BackupFormat, BackupRequest};
-use service::transfer::{BackupStream, stream_base_backup, stream_local_backup};
+use service::transfer::{BackupStream, check_vacuum_space, stream_base_backup, stream_local_backup};
 use service::{FailureKind, ResponseBody};
+use store::Node;
 use store::events::{Event, EventKind};
 use store::problems::Watchdog;
 use tokio::time::Instant;
@@ -116,7 +117,7 @@ impl<'s> Uploader<'s> {
         let started = if self.is_replayable(kind) {
             stream_base_backup(node, &request).await
         } else {
-            stream_local_backup(node, request.clone()).await
+            stream_plain_backup(node, request.clone(), kind).await
         };
         match started {
             Ok(copy) => {
@@ -126,7 +127,7 @@ impl<'s> Uploader<'s> {
             Err(error) if is_vacuumed && error.kind() == FailureKind::DiskFull => {
                 warn!(%error, "not enough disk space to vacuum the backup; taking the backup without vacuuming");
                 request.set_form(BackupFormat::Wal);
-                stream_local_backup(node, request).await.map_err(Error::copy)
+                stream_plain_backup(node, request, kind).await.map_err(Error::copy)
             }
             Err(error) => {
                 let (since, index) = *self.blocked_since.get_or_insert((Instant::now(), node.applied()));
@@ -183,4 +184,17 @@ impl<'s> Uploader<'s> {
             .record(Event::info(EventKind::Backup, "backup uploaded").with_detail(detail));
         Ok(backup)
     }
+}
+
+/// Starts a backup that cannot be replayed. The backup before a restore skips the check of the disk space, so that the
+/// watermark cannot prevent a restore.
+async fn stream_plain_backup(
+    node: &Node,
+    request: BackupRequest,
+    kind: BackupKind,
+) -> Result<BackupStream, service::Error> {
+    if kind != BackupKind::Undo {
+        check_vacuum_space(node, &request).await?;
+    }
+    stream_local_backup(node, request).await
 }

@@ -169,6 +169,27 @@ async fn start_on_small_volume(args: &[&str]) -> (tempfile::TempDir, TestServer)
     (temp_dir, server)
 }
 
+#[tokio::test]
+async fn backup_with_auto_vacuum_measures_the_free_space_before_it_copies_the_database() {
+    let (temp_dir, server) = start_on_small_volume(&[]).await;
+    let source = tempfile::NamedTempFile::new().unwrap();
+    let setup = "PRAGMA auto_vacuum=FULL; CREATE TABLE t AS SELECT zeroblob(10000000) AS a";
+    rusqlite::Connection::open(&source)
+        .unwrap()
+        .execute_batch(setup)
+        .unwrap();
+    let (status, body) = server.post_bytes("/boot", std::fs::read(&source).unwrap().into()).await;
+    assert!(status == 200 && !body.contains("error"), "{body}");
+    assert!(server.download("/db/backup").await.len() > 10_000_000);
+
+    // The periodic measurement does not see the ballast before the request arrives.
+    let volume = format!("/proc/{}/root{}", server.process_id(), temp_dir.path().display());
+    std::fs::write(format!("{volume}/ballast"), vec![0; 130 << 20]).unwrap();
+    let rejected = server.get("/db/backup").await;
+    assert!(rejected.body.contains("auto_vacuum"), "{}", rejected.body);
+    server.stop().await;
+}
+
 /// Executes `sql`, and returns the response if it reports an error.
 async fn try_write(server: &TestServer, sql: &str) -> Result<(), String> {
     let response = server.post("/db/execute?timeout=30s", &json!([sql]).to_string()).await;

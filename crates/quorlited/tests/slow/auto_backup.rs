@@ -178,6 +178,44 @@ async fn backup_skips_vacuum_when_disk_space_is_low() {
 }
 
 #[tokio::test]
+async fn backup_with_auto_vacuum_is_rejected_if_its_copy_does_not_fit() {
+    let (temp_dir, dir) = temp_data_dir();
+    let file = temp_dir.path().join("app.sqlite");
+    let setup = "PRAGMA auto_vacuum=INCREMENTAL; CREATE TABLE t(a)";
+    rusqlite::Connection::open(&file).unwrap().execute_batch(setup).unwrap();
+    let node = TestServer::start(&dir, &[]).await;
+    let (status, body) = node.post_bytes("/db/load", std::fs::read(&file).unwrap().into()).await;
+    assert!(status == 200 && !body.contains("error"), "{body}");
+    let at = Addresses {
+        http: node.http.clone(),
+        raft: node.raft.clone(),
+    };
+    node.stop().await;
+
+    let bucket = TestBucket::start().await;
+    let path = write_backup_config(&temp_dir, &bucket, r#""interval": "50ms","#);
+    // With this watermark, nothing fits, but SQLite could still create the copy.
+    let disk = rustix::fs::statvfs(&dir).unwrap();
+    let watermark = (disk.f_bavail * disk.f_frsize / 2 * 3).to_string();
+    let args = ["-auto-backup", path.to_str().unwrap(), "-disk-watermark", &watermark];
+    let node = TestServer::spawn(&dir, &at, &args);
+    node.wait_for_log("a backup with auto_vacuum").await;
+    for path in ["/db/backup", "/db/backup?vacuum"] {
+        let rejected = node.get(path).await;
+        for word in ["auto_vacuum", "--sql", "continuous"] {
+            assert!(rejected.body.contains(word), "{path}: {}", rejected.body);
+        }
+    }
+    assert!(node.get("/db/backup?fmt=sql").await.body.contains("CREATE TABLE t"));
+    node.stop().await;
+
+    let path = write_backup_config(&temp_dir, &bucket, r#""interval": "50ms", "continuous": true,"#);
+    let args = ["-auto-backup", path.to_str().unwrap(), "-disk-watermark", &watermark];
+    let _node = TestServer::spawn(&dir, &at, &args);
+    wait_until("a backup", || bucket.object("main.sqlite").is_some()).await;
+}
+
+#[tokio::test]
 async fn follower_is_ready_only_after_the_restore() {
     let (temp_dir, dir) = temp_data_dir();
     let bucket = TestBucket::start().await;

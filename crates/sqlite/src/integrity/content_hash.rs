@@ -188,6 +188,11 @@ impl ContentSnapshot {
         Ok(!has_traces || self.read_pragma("schema_version")? == INITIAL_SCHEMA_VERSION)
     }
 
+    /// Returns whether the database uses `auto_vacuum`, in either mode.
+    pub fn uses_auto_vacuum(&self) -> Result<bool, Error> {
+        Ok(self.read_pragma("auto_vacuum")? != 0)
+    }
+
     fn read_pragma(&self, name: &str) -> Result<i64, Error> {
         let mut value = 0;
         let read = self.for_each_row(&format!("PRAGMA {name}"), None, |cells| {

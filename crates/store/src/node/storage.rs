@@ -11,6 +11,7 @@ use net::BoxFuture;
 use parking_lot::Mutex;
 use raft_log::Log;
 use sqlite::storage::disk::SpaceFloor;
+use sqlite::{QueryCancelToken, SnapshotLimits};
 use tracing::warn;
 
 use crate::database::Databases;
@@ -89,6 +90,23 @@ impl Storage {
         }
         let available_bytes = self.disk_headroom_bytes();
         (needed_bytes > available_bytes).then_some(available_bytes)
+    }
+
+    /// Measures the free disk space now. The last periodic measurement can precede e.g. the end of a load.
+    pub async fn measure_free_space(&self) -> Result<(), Error> {
+        let disk_space = self.disk_space.clone();
+        self.runner.run_blocking(move || disk_space.update()).await
+    }
+
+    /// Returns whether the database uses `auto_vacuum`, which only a loaded SQLite file can have enabled.
+    pub async fn uses_auto_vacuum(&self) -> Result<bool, Error> {
+        let readers = self.databases.readers();
+        let limits = SnapshotLimits {
+            age_max: Duration::MAX,
+            cancel: QueryCancelToken::new(),
+        };
+        let read = move || readers.pin_content(limits)?.uses_auto_vacuum();
+        Ok(self.runner.run_blocking(read).await??)
     }
 
     /// Stops the files below `dir` from growing before the node has to reject writes, until the result is dropped.
