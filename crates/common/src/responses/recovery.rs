@@ -83,8 +83,8 @@ pub struct TableRestorePlan {
     pub tables: Vec<TableChange>,
     /// The foreign keys from or to a restored table that are violated after the restore.
     pub foreign_key_violations: Vec<ForeignKeyViolations>,
-    /// The tables that are not restored, although they directly or indirectly reference a restored table, and have rows
-    /// that were deleted or updated. A foreign key action may have done that.
+    /// The tables that are not restored, although they directly or indirectly reference a restored table, and have lost
+    /// rows, have changed references or have another definition. A foreign key action or a migration may have done that.
     pub child_tables: Vec<TableChange>,
     /// Other problems that remain after the restore: foreign keys without a parent key, statements that no longer
     /// compile, and stale tables that triggers maintain. Each message includes a remedy.

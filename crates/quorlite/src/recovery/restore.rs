@@ -264,6 +264,8 @@ fn format_plan(report: &TableRestoreReport) -> Vec<String> {
             format_row_count(child.rows_inserted),
             child.rows_updated
         ));
+        let changes = child.schema_changes.iter();
+        lines.extend(changes.map(|change| format!("  restoring {} would {change}", child.name)));
     }
     lines
 }

@@ -62,6 +62,9 @@ const PAST: &str = "past";
 /// exceed SQLite's limit on the depth of an expression.
 const COMPARED_COLUMNS_PER_GROUP: usize = 50;
 
+/// The start of the item in [`TableChange::schema_changes`] that shows that the table's own definition differs.
+const REDEFINED_TABLE_PREFIX: &str = "redefine table ";
+
 const DISABLE_FOREIGN_KEYS: &str = "PRAGMA foreign_keys=OFF";
 /// The past rows may have been stored while CHECK constraints were ignored.
 const IGNORE_CHECK_CONSTRAINTS: &str = "PRAGMA ignore_check_constraints=ON";
@@ -379,14 +382,37 @@ impl<'c> Comparison<'c> {
         for table in &self.restored {
             plan.tables.push(self.compare_table(table)?);
         }
-        for table in self.list_child_tables()? {
+        let children = self.list_child_tables()?;
+        let related = children.iter().copied().chain(&self.restored);
+        let related = Vec::from_iter(related.map(|table| table.name.clone()));
+        for table in children {
             let change = self.compare_table(table)?;
-            if change.rows_inserted + change.rows_updated > 0 {
+            let is_redefined = |change: &String| change.starts_with(REDEFINED_TABLE_PREFIX);
+            if change.rows_inserted > 0
+                || change.schema_changes.iter().any(is_redefined)
+                || change.rows_updated > 0 && self.has_changed_references(table, &related)?
+            {
                 plan.child_tables.push(change);
             }
         }
         self.check_foreign_keys(&mut plan)?;
         Ok(plan)
+    }
+
+    /// Returns whether a row of `past` now has another reference to one of the tables `parents`, e.g. because of
+    /// `ON DELETE SET NULL`. The table must still have the same definition, and all of its past rows.
+    fn has_changed_references(&self, past: &Table, parents: &[String]) -> rusqlite::Result<bool> {
+        let mut keys = self.list_foreign_keys(past)?;
+        keys.retain(|key| contains_name(parents, &key.parent));
+        let references = Vec::from_iter(keys.into_iter().flat_map(|key| key.columns));
+        let changed_rows = self.count_rows(&format!(
+            "{} AS a WHERE EXISTS (SELECT 1 FROM {CURRENT}.{} AS b WHERE {} AND NOT ({}))",
+            past.qualified_name(),
+            quote_identifier(&past.name),
+            match_keys(&self.list_key_columns(past)?),
+            match_values(&references)
+        ))?;
+        Ok(changed_rows > 0)
     }
 
     /// Returns a warning if `changes` may revert a migration that still counts as applied. A later migration would then
@@ -402,7 +428,7 @@ impl<'c> Comparison<'c> {
         let applied = count_migrations(&self.current)?;
         // A table or an index is often dropped by hand, so its return counts only after a recorded migration.
         let has_later_migration = applied > count_migrations(&self.past)?;
-        let is_suspect = |change: &String| has_later_migration || change.starts_with("redefine table ");
+        let is_suspect = |change: &String| has_later_migration || change.starts_with(REDEFINED_TABLE_PREFIX);
         let Some(table) = changes.iter().find(|table| table.schema_changes.iter().any(is_suspect)) else {
             return Ok(None);
         };
@@ -467,7 +493,7 @@ impl<'c> Comparison<'c> {
         if key.is_empty() || key != self.list_key_columns(current)? {
             return Ok(change);
         }
-        let same_key = join_terms(&key, |column| format!("a.{column} IS b.{column}"));
+        let same_key = match_keys(&key);
         let count_matches = |outer: &str, inner: &str, condition: &str| {
             self.count_rows(&format!(
                 "{outer} AS a WHERE EXISTS (SELECT 1 FROM {inner} AS b WHERE {same_key} AND {condition})"
@@ -478,9 +504,7 @@ impl<'c> Comparison<'c> {
         let is_missing = |column: &String| !contains_name(&current_columns, column);
         let restores_column = find_table(&self.restored, &past.name).is_some() && columns.iter().any(is_missing);
         columns.retain(|column| !is_missing(column));
-        let same_values = join_terms(&columns, |column| {
-            format!("+a.{column} IS +b.{column} COLLATE BINARY AND typeof(a.{column})=typeof(b.{column})")
-        });
+        let same_values = match_values(&columns);
         let is_updated = format!("({} OR NOT ({same_values}))", u8::from(restores_column));
         change.rows_updated = count_matches(&past_name, &current_name, &is_updated)?;
         change.rows_inserted -= count_matches(&past_name, &current_name, "1")?;
@@ -665,6 +689,18 @@ impl<'c> Comparison<'c> {
         let count: i64 = self.connection.query_row(&sql, [], |row| row.get(0))?;
         Ok(count.unsigned_abs())
     }
+}
+
+/// Returns the condition that the rows `a` and `b` have the same `key`.
+fn match_keys(key: &[String]) -> String {
+    join_terms(key, |column| format!("a.{column} IS b.{column}"))
+}
+
+/// Returns the condition that the rows `a` and `b` have the same types and bytes in `columns`.
+fn match_values(columns: &[String]) -> String {
+    join_terms(columns, |column| {
+        format!("+a.{column} IS +b.{column} COLLATE BINARY AND typeof(a.{column})=typeof(b.{column})")
+    })
 }
 
 /// Returns the conjunction of one term per column. `format_term` receives the quoted column name.

@@ -124,6 +124,7 @@ function PlanSummary({ plan, addTable }: { plan: RestorePlan; addTable: (name: s
         <p>
           Child table {child.name} may need a restore too: {pluralize(child.rows_inserted, "row")} missing,{" "}
           {formatCount(child.rows_updated)} changed.
+          {child.schema_changes.length > 0 && ` Restoring it would ${child.schema_changes.join(", ")}.`}
           <button class="plain" onClick={() => addTable(child.name)}>
             Add {child.name}
           </button>

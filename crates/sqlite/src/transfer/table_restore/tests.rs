@@ -465,7 +465,39 @@ fn rows_that_regain_a_column_count_as_updated() {
     );
     let plan = fixture.restore(&["t"]).unwrap();
     assert_eq!(summarize(&plan.tables), ["t +1 ~2 -0"]);
-    assert_eq!(plan.child_tables, []);
+    assert_eq!(summarize(&plan.child_tables), ["child +0 ~0 -0"]);
+}
+
+#[test]
+fn child_table_is_suggested_only_for_missing_rows_changed_references_or_a_changed_definition() {
+    let setup = "CREATE TABLE product(id INTEGER PRIMARY KEY); INSERT INTO product VALUES(1), (2);
+        CREATE TABLE site(id INTEGER PRIMARY KEY); INSERT INTO site VALUES(1), (2);
+        CREATE TABLE stock(id INTEGER PRIMARY KEY, product REFERENCES Product, site REFERENCES site, sold);
+        CREATE TABLE sale(stock REFERENCES stock, price);
+        INSERT INTO stock VALUES(1, 1, 1, 0), (2, 1, 1, 0); INSERT INTO sale VALUES(1, 5);";
+    for (later, expected) in [
+        ("UPDATE stock SET sold=1, site=2; UPDATE sale SET price=6", &[][..]),
+        (
+            "INSERT INTO stock(product) VALUES(2); CREATE INDEX i ON stock(sold)",
+            &[],
+        ),
+        ("DELETE FROM stock WHERE id=2", &["stock +1 ~0 -0"]),
+        ("UPDATE stock SET product=NULL WHERE id=2", &["stock +0 ~1 -0"]),
+        ("UPDATE sale SET stock=2", &["sale +0 ~1 -0"]),
+        ("ALTER TABLE stock DROP COLUMN sold", &["stock +0 ~0 -0"]),
+    ] {
+        let (plan, _) = Fixture::new(setup, later).prepare(&["product"]).unwrap();
+        assert_eq!(summarize(&plan.child_tables), expected, "{later}");
+    }
+}
+
+#[test]
+fn table_with_the_maximum_number_of_columns_is_restored() {
+    let columns = Vec::from_iter((0..2000).map(|number| format!("c{number}"))).join(", ");
+    let setup = format!("CREATE TABLE t({columns}); INSERT INTO t(c1999) VALUES('a'), ('b');");
+    let fixture = Fixture::new(&setup, "DELETE FROM t");
+    fixture.restore(&["t"]).unwrap();
+    assert_eq!(fixture.current.query("SELECT c1999 FROM t"), "a b");
 }
 
 #[test]
