@@ -249,7 +249,8 @@ fn format_plan(report: &TableRestoreReport) -> Vec<String> {
     }
     for violation in &plan.foreign_key_violations {
         lines.push(format!(
-            "warning: the restore leaves {} in {} without a parent row in {}",
+            "warning: the restore leaves {} in {} without a parent row in {}; to keep later rows, restore a copy with \
+             --suffix _old instead, and repair the table from that copy",
             format_row_count(violation.rows),
             violation.table,
             violation.parent

@@ -274,6 +274,9 @@ fn tables_are_previewed_and_restored_through_a_follower() {
         Some(2)
     );
 
+    let line = format!("restore tables orders --before {index} --dry-run");
+    let preview = String::from_utf8(fixture.command(&line).output().unwrap().stdout).unwrap();
+    assert!(preview.contains("--suffix _old"), "{preview}");
     let restored = fixture.run(&format!("restore tables orders --before {index}"), 3);
     let violations = json!([{"table": "orders", "parent": "customers", "rows": 2}]);
     assert_eq!(restored["foreign_key_violations"], violations);

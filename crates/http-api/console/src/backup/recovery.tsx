@@ -111,7 +111,8 @@ function PlanSummary({ plan, addTable }: { plan: RestorePlan; addTable: (name: s
       ))}
       {plan.foreign_key_violations.map(({ table, parent, rows }) => (
         <p class="warn">
-          The restore leaves {pluralize(rows, "row")} in {table} without a parent row in {parent}.
+          The restore leaves {pluralize(rows, "row")} in {table} without a parent row in {parent}. To keep later rows,
+          restore a copy with <code>quorlite restore tables --suffix _old</code> instead.
         </p>
       ))}
       {plan.warnings.map((warning) => (
