@@ -80,7 +80,9 @@ pub(crate) enum RejectionReason {
     /// The time or the index occurs more than once.
     Ambiguous,
     MissingKey,
-    /// The repository cannot provide the state, e.g. because of a gap, a suspect backup or an unknown format.
+    /// Only a suspect backup leads to the state.
+    Suspect,
+    /// The repository cannot provide the state, e.g. because of a gap or an unknown format.
     Unrestorable,
 }
 

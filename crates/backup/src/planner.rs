@@ -323,9 +323,9 @@ impl<'c> Planner<'c> {
         let mut relaxed = self.access.clone();
         relaxed.accepts_suspect = true;
         if log.find_base(index, &relaxed, filter).is_some() {
-            return RejectionReason::Unrestorable.reject(format!(
-                "{entry} can be reached only from a suspect backup, whose database was corrupt or had diverged; to \
-                 accept it, add --force"
+            return RejectionReason::Suspect.reject(format!(
+                "{entry} can be reached only from a suspect backup, whose database was corrupt, had diverged or was \
+                 resynced; to accept it, add --force to a restore command"
             ));
         }
         relaxed.keys = None;

@@ -1340,7 +1340,8 @@ paths:
       description: >-
         If this node is the leader, it first transfers leadership, and then receives its successor's data. The request is
         rejected unless another node is or becomes the leader, and has applied all writes. A leader also rejects it if the
-        other voters cannot keep up with the writes.
+        other voters cannot keep up with the writes. Even if this node is intact, the backups that it has taken as the
+        leader become suspect, so restoring from them needs `force`, and an undo cannot use them.
       operationId: resync
       responses:
         "200":

@@ -21,6 +21,7 @@ use store::node::archive::{ArchiveReplay, NextSegment, RecoveryTarget};
 use tokio::sync::{MutexGuard, mpsc};
 
 use crate::catalog::Run;
+use crate::error::RejectionReason;
 use crate::executor::Reader;
 use crate::operations::scratch::{RebuildPurpose, ScratchSpace};
 use crate::operations::{ARCHIVING_OFF_MESSAGE, Backups, Upload, fail, reject, to_read_error};
@@ -36,6 +37,10 @@ const LOG_READ_BYTES: usize = 1 << 20;
 /// result cannot be reproduced.
 const MISMATCH_ADVICE: &str = "an undo cannot skip that entry; to repair rows by hand, copy them with quorlite restore \
     tables TABLE --before ENTRY --suffix _old";
+
+/// An undo has no `--force`, unlike the table restore that it suggests instead.
+const SUSPECT_REASON: &str =
+    "an undo cannot start from a suspect backup, whose database was corrupt, had diverged or was resynced";
 
 /// The entries to undo, and how.
 #[derive(Clone, Debug)]
@@ -199,7 +204,10 @@ impl Backups {
             let planner = create_planner(&reader)?;
             let log = planner.latest_log();
             let start = log.point(log.last_stored_index().unwrap_or(0).min(first - 1));
-            let plan = planner.plan_state(start)?;
+            let plan = planner.plan_state(start).map_err(|rejection| match rejection.reason {
+                RejectionReason::Suspect => reject(format!("{} --force", advise_manual_repair(SUSPECT_REASON, first))),
+                _ => rejection.into(),
+            })?;
             if plan.last != start {
                 return Err(reject("the log archive has a gap after the preceding restore"));
             }

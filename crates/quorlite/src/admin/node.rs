@@ -64,7 +64,10 @@ other voters cannot keep up with the writes."
         after_help = "Use this command to choose between voters with different data (the problem replica_diverged).
 A node resyncs only while another node is the leader and has applied all writes, so a leader first transfers
 leadership. The command fails if the node may have the only copy of a write, or if it is the leader and the other
-voters cannot keep up with the writes."
+voters cannot keep up with the writes.
+
+Even if the node is intact, the backups that it has taken as the leader become suspect. Restoring from them then
+needs --force, and `quorlite undo` cannot use them. Undo any mistaken writes first."
     )]
     Resync {
         /// The node's ID.
@@ -180,7 +183,12 @@ fn resync_node(client: &ApiClient, id: &str) -> anyhow::Result<Report> {
     let request = OutgoingRequest::post(&url, None).with_timeout(RequestTimeout::None);
     StatusLine::show_during("waiting for an up-to-date leader", || client.fetch(&request))?;
     StatusLine::show_during("resyncing", || wait_until_quarantine_ends(client, member))?;
-    Ok(Report::new(json!({"resynced": id}), format!("{id} has resynced.")))
+    let warning = format!(
+        "warning: any backups that {id} has taken as the leader are now suspect; restoring from them needs --force, and \
+         `quorlite undo` cannot use them"
+    );
+    let lines = vec![format!("{id} has resynced."), warning];
+    Ok(Report::from_lines(json!({"resynced": id}), lines))
 }
 
 fn wait_until_quarantine_ends(client: &ApiClient, member: &Member) -> anyhow::Result<()> {

@@ -75,7 +75,11 @@ fn nodes_are_verified_resynced_and_removed() {
     first.execute("INSERT INTO t VALUES(1)");
     assert_ne!(list_column(&run_json(&first, "verify", 0), "hash"), hashes);
 
-    assert_eq!(run(&first, "node resync n3", 0), "n3 has resynced.\n");
+    let resynced = run(&first, "node resync n3", 0);
+    assert!(
+        resynced.starts_with("n3 has resynced.\nwarning: any backups that n3"),
+        "{resynced}"
+    );
     let quarantines = [&first, &second, &third].map(|node| run(node, "status store.divergence.quarantines", 0));
     assert_eq!(quarantines, ["0\n", "0\n", "1\n"]);
     assert!(run(&third, "verify", 0).ends_with("  ok\nAll nodes have identical data.\n"));
@@ -100,7 +104,7 @@ fn nodes_are_verified_resynced_and_removed() {
     assert_eq!(list_column(&run_json(&second, "status", 0), "id"), ["n1", "n2"]);
 
     // Each leader hands over first.
-    assert_eq!(run(&first, "node resync n2", 0), "n2 has resynced.\n");
+    assert!(run(&first, "node resync n2", 0).starts_with("n2 has resynced.\n"));
     run(&first, "node remove n1", 0);
     assert_eq!(list_column(&run_json(&second, "status", 0), "id"), ["n2"]);
 }

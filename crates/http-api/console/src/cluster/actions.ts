@@ -117,6 +117,7 @@ export function resyncNode(): void {
       lines: [
         `${localId.value} stops serving requests until it has downloaded the database from ${leader.value}.`,
         "Use this if you know that this node's data is corrupt or has diverged.",
+        "Even if it is intact, the backups that it has taken as the leader become suspect, so an undo cannot use them.",
       ],
       request: { method: "POST", path: "/quorlite/resync" },
       confirmLabel: "Resync",

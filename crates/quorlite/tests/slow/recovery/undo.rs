@@ -340,3 +340,30 @@ fn warnings_follow_the_new_ids() {
     assert!(text.contains("new ID in orders"), "{output:?}");
     assert!(text.lines().last().unwrap().starts_with("warning: "), "{output:?}");
 }
+
+#[test]
+fn undo_after_a_resync_of_the_former_leader_names_a_command_that_works() {
+    let fixture = Fixture::start(3, &[]);
+    fixture.write(SHOP);
+    fixture.run("backup now", 0);
+    let index = fixture.delete_customers();
+    fixture.run(&format!("node transfer-leadership {}", fixture.nodes[1].id()), 0);
+    fixture.run("verify", 0);
+    fixture.run(&format!("node resync {}", fixture.nodes[0].id()), 0);
+    wait_until("a suspect backup", || {
+        let listing = fixture.command("backup list").output().unwrap();
+        String::from_utf8_lossy(&listing.stdout).contains("suspect")
+    });
+    // The archive may still begin with the empty database, which is never suspect, until retention deletes it.
+    for manifest in list_files(&fixture.dir.path().join("bucket/main.gz.archive/backups")) {
+        if manifest.to_str().unwrap().contains("-00000000000000000000-") {
+            std::fs::remove_file(manifest).unwrap();
+        }
+    }
+    let report = fixture.run(&format!("undo {index}"), 1);
+    let (reason, command) = report["error"].as_str().unwrap().split_once(" with quorlite ").unwrap();
+    assert!(reason.contains("suspect") && !reason.contains("--force"), "{reason}");
+    let command = command.trim_end_matches("; nothing was changed");
+    fixture.run(&command.replace("TABLE", "customers"), 0);
+    assert_eq!(fixture.query("SELECT name FROM customers_old"), json!([["ada"]]));
+}
