@@ -32,7 +32,8 @@ use std::fmt::Display;
 use common::responses::undo::{ConflictGroup, ConflictKind, ConflictRow, SelectedEntry, UndoDetail, UndoReport};
 
 use crate::error::Error;
-use crate::schema::objects::MIGRATIONS_TABLE;
+use crate::schema::identifier::quote_identifier;
+use crate::schema::objects::{MIGRATIONS_TABLE, ObjectKind, SchemaObject, find_content_table};
 use crate::storage::disk::TemporaryFile;
 use crate::undo::history::{History, read_schema, refuse};
 use crate::undo::recording::{record_changes, take_recorded_changes, take_recorded_writes};
@@ -399,10 +400,9 @@ impl Undo {
                 "triggers update the virtual table {name}; values that they do not write are not restored"
             ));
         }
-        for name in self.options.excepted.iter().filter(|name| schema.is_virtual(name)) {
-            report.notes.push(format!(
-                "the virtual table {name} is left alone; if it is an index, rebuild it"
-            ));
+        for name in &self.options.excepted {
+            let table = schema.find_object(ObjectKind::VirtualTable, name);
+            report.notes.extend(table.map(advise_of_excepted_table));
         }
         if self.history.has_migration {
             report.notes.push(format!(
@@ -447,6 +447,18 @@ pub fn advise_manual_repair(reason: &str, first_entry: impl Display) -> String {
         "{reason}; to repair rows by hand, copy them with quorlite restore tables TABLE --before {first_entry} \
          --suffix _old"
     )
+}
+
+/// Returns the note for a virtual table that the undo leaves alone.
+fn advise_of_excepted_table(table: &SchemaObject) -> String {
+    // The `rebuild` command does not help a table that stores its own content, because it indexes only that content.
+    let remedy = if find_content_table(&table.sql).is_some_and(|content| !content.is_empty()) {
+        let quoted = quote_identifier(&table.name);
+        format!("rebuild it with INSERT INTO {quoted}({quoted}) VALUES('rebuild')")
+    } else {
+        "if it is an index, update its rows; see docs/operations/undo.md#repair-a-full-text-index".to_owned()
+    };
+    format!("the virtual table {} is left alone; {remedy}", table.name)
 }
 
 /// Reports the tables among `renumbered` whose new IDs no foreign key follows.

@@ -62,6 +62,18 @@ check_each_undo_rebuilds() {
   if quorlite undo "$index"; then false; else [ $? = 1 ]; fi
 }
 
+# Deletes a page and its row in a trigger-maintained index, as Django does. Sets `index` to that write's log index.
+cause_direct_index_write() {
+  quorlite -e "CREATE TABLE page(id INTEGER PRIMARY KEY, title); CREATE VIRTUAL TABLE page_fts USING fts5(title);
+    CREATE TRIGGER page_added AFTER INSERT ON page BEGIN
+      INSERT INTO page_fts(rowid, title) VALUES(new.id, new.title);
+    END;
+    CREATE TRIGGER page_removed AFTER DELETE ON page BEGIN DELETE FROM page_fts WHERE rowid = old.id; END;
+    INSERT INTO page(title) VALUES('green tea'), ('black tea')"
+  quorlite -e "BEGIN; DELETE FROM page_fts WHERE rowid = 2; DELETE FROM page WHERE id = 2; COMMIT"
+  index=$(quorlite backup search "DELETE FROM page WHERE id" | awk '{print $1}')
+}
+
 # Drops a table by accident. The application creates it again, and reuses an ID.
 cause_recreated_table() {
   local create="CREATE TABLE note(id INTEGER PRIMARY KEY, body)"

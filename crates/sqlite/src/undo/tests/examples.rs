@@ -595,3 +595,19 @@ fn copy_is_not_advised_for_an_entry_that_only_added_something() {
     assert!(advises_copy(&["CREATE INDEX i ON c(t); DELETE FROM c"]));
     assert!(advises_copy(&["ALTER TABLE c DROP body"]));
 }
+
+#[test]
+fn rebuild_is_advised_only_for_an_index_with_external_content() {
+    let setup = "CREATE VIRTUAL TABLE e USING fts5(name, content=t, content_rowid=id)";
+    for (table, advice) in [
+        ("e", "VALUES('rebuild')"),
+        ("f", "docs/operations/undo.md#repair-a-full-text-index"),
+    ] {
+        let notes = start(setup, &[DELETE], &format!("--except {table}"))
+            .plan()
+            .unwrap()
+            .report
+            .notes;
+        assert!(notes[0].contains(advice), "{notes:?}");
+    }
+}
