@@ -11,7 +11,7 @@ node then joins. Finally, the current build restores points before, during and a
 archive, whose only base backups are from the earlier build.
 
 The transactions also update and delete in FTS5 tables. Two releases of SQLite store those indexes differently, which
-must affect neither the hashes nor the change feed.
+must affect neither the hashes nor the change feed. The database also has the 200 tables of an application's schema.
 """
 
 import collections
@@ -30,6 +30,7 @@ import threading
 import pytest
 
 from harness import full_text
+from harness.application_schema import define_all_tables
 from harness.binaries import TARGET
 from harness.cluster import ROOT, Cluster, Node, free_ports, output, wait_for
 from harness.load import RETRY_DELAY_S, TABLE, Load, WriteHistory
@@ -400,7 +401,7 @@ def test_rolling_upgrade(make_cluster, baseline, quorlited, shell, request):
     for node in cluster.nodes:
         node.flags += ["-auto-backup", config]
     cluster.start(TIMEOUT_S)
-    cluster.leader().execute(*SCHEMA)
+    cluster.leader().execute(*SCHEMA, *define_all_tables(), timeout_s=TIMEOUT_S)
     assert cluster.leader().request("POST", "/quorlite/settings", {"changes": True}).status == 200
 
     with Workload(cluster) as workload:

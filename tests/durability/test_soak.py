@@ -1,7 +1,7 @@
 """Runs a cluster or a single node, to find lost writes and resources that grow while the database does not.
 
 The cluster has three voters and a read replica. Each of the two tests takes 30 minutes, or `SOAK_MINUTES` if that
-environment variable is set.
+environment variable is set. Besides the clients' tables, the database has the 200 tables of an application's schema.
 
 Clients on every voter send single writes, both kinds of transaction, and reads. The writes have BLOB parameters, and
 the followers forward the reads, so small values arrive in large network buffers. Meanwhile the leader takes encrypted
@@ -36,6 +36,7 @@ import uuid
 import pytest
 
 from harness import full_text
+from harness.application_schema import define_all_tables
 from harness.cluster import ROOT, Cluster, output, wait_for
 from harness.operations import (
     TIMEOUT_S,
@@ -426,6 +427,7 @@ def test_soak(topology, make_cluster, quorlited, scale, request):
         *(Reader(node, "reads", stop, pause_s) for node in voters),
         *(Reader(node, "reads", stop, pause_s, "none") for node in replicas),
     ]
+    cluster.leader().execute(*define_all_tables(), timeout_s=TIMEOUT_S)
     cluster.leader().execute(*SCHEMA, *(["INSERT INTO counter VALUES(?, 0, NULL)", writer.name] for writer in writers))
     cluster.leader().execute(
         "INSERT INTO position SELECT client, '[0, 0]' FROM counter WHERE client NOT LIKE '%autocommit'"
