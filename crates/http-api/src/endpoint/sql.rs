@@ -423,13 +423,14 @@ pub async fn execute_queued(request: &mut ApiRequest, node: Option<&Node>) -> Ha
         let text = format!("queued write exceeds the limit of {bytes_max} bytes; split it into several requests");
         ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, text)
     };
-    if body.len() > bytes_max {
+    if body.len() > BODY_BYTES_MAX {
         return Err(too_long().into());
     }
     let statements = parse_queued_statements(request, &body)?;
-    // Include the per-statement overhead, as the size check for log entries does. Otherwise a write could be
-    // acknowledged here, and later be rejected as too large when its batch is proposed.
-    let bytes = body.len() + statements.iter().map(Statement::overhead_bytes).sum::<usize>();
+    // Measure the statements as the size check for log entries does. Otherwise a write could be acknowledged here, and
+    // later be rejected as too large when its batch is proposed.
+    let measure = |statement: &Statement| prost::Message::encoded_len(statement) + statement.overhead_bytes();
+    let bytes = statements.iter().map(measure).sum::<usize>();
     if bytes > bytes_max {
         return Err(too_long().into());
     }

@@ -105,6 +105,7 @@ async fn byte_array_counts_by_its_size_and_a_parameter_list_by_its_length() {
     let blob = json!([["INSERT INTO t VALUES(?)", numbers]]).to_string();
     let response = server.post_text("/db/execute", &blob).await;
     assert!(response.contains("\"rows_affected\":1"), "{response}");
+    assert_eq!(server.post("/db/execute?queue&wait", &blob).await.status, 200);
 
     let list = json!([{"sql": "SELECT 1", "params": numbers}]).to_string();
     assert_eq!(server.post("/db/execute", &list).await.status, 413);
