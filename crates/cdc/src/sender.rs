@@ -291,7 +291,7 @@ impl CdcSender {
             if document.groups == 0 {
                 document.due = Instant::now() + self.config.batch_delay_max;
             }
-            let add = |item| {
+            let add = |item, _: &mut _| {
                 if let ChangeItem::Gap { from, to } = item {
                     report_gap(&self.node, from, to);
                 }

@@ -161,16 +161,16 @@ impl ChangeReader {
     /// Returns an I/O error, [`ErrorKind::OutOfMemory`] if the decoded changes are too large for [`Share::Results`], or
     /// [`ErrorKind::ResourceBusy`] if other work occupies that share. The next call retries the same changes.
     pub fn read_next(&mut self, selection: &impl ChangeSelection) -> io::Result<Option<ChangeItem>> {
-        self.encode_next(selection, Ok)
+        self.encode_next(selection, |item, _| Ok(item))
     }
 
-    /// Like [`Self::read_next`], but passes the item to `encode` and returns the result. The memory for the decoded
-    /// changes stays reserved while `encode` runs. If `encode` runs out of memory, this method fails like `read_next`,
-    /// and the item is not consumed.
+    /// Like [`Self::read_next`], but passes the item to `encode` and returns the result. `encode` also receives the
+    /// item's reservation, which it may release after dropping the item. If `encode` runs out of memory, this method
+    /// fails like `read_next`, and the item is not consumed.
     pub fn encode_next<T>(
         &mut self,
         selection: &impl ChangeSelection,
-        encode: impl FnOnce(ChangeItem) -> Result<T, Exhausted>,
+        encode: impl FnOnce(ChangeItem, &mut Reservation) -> Result<T, Exhausted>,
     ) -> io::Result<Option<T>> {
         let position = self.position;
         let cursor = self.cursor;
@@ -180,7 +180,7 @@ impl ChangeReader {
             return Ok(None);
         };
         let (ChangeItem::Gap { to: index, .. } | ChangeItem::Group(ChangeGroup { index, .. })) = item;
-        encode(item).map(Some).map_err(|denial| {
+        encode(item, &mut memory).map(Some).map_err(|denial| {
             self.position = position;
             self.cursor = cursor;
             self.unfinished = unfinished;

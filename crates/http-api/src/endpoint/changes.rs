@@ -15,7 +15,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderMap, HeaderValue};
 use hyper::{Method, StatusCode};
-use memory::OutputBuffer;
+use memory::{OutputBuffer, Reservation};
 use service::changes::{ChangeItem, ChangeReader, EventId};
 use service::changes::{StreamCondition, open_change_reader};
 use service::read::{CHUNK_BYTES, INLINE_BYTES_MAX, run_cpu_bound};
@@ -303,11 +303,12 @@ impl ChangeSource {
         while chunk.len() < CHUNK_BYTES && self.reader.bytes_read() < until {
             // The encoder's part numbers must not advance unless the messages fit in the chunk.
             let mut feed = self.feed.clone();
-            let render = |item| {
+            let render = |item, item_memory: &mut Reservation| {
                 let messages = match item {
                     ChangeItem::Group(group) => feed.encode_group(&group)?,
                     ChangeItem::Gap { from, to } => vec![feed.encode_gap(from, to)],
                 };
+                item_memory.resize(0);
                 framing.try_render(&messages, Some(self.cluster), &mut chunk)?;
                 Ok(messages.last().and_then(|message| message.resumes_after))
             };

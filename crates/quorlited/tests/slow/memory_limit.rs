@@ -259,7 +259,7 @@ async fn change_feed_waits_in_the_middle_of_a_write_while_memory_is_short() {
     let first_id = feed.next().unwrap()["id"].clone();
     // The first write advances the stream's position without a message. The second exceeds the socket buffers.
     execute_ok(&server, "INSERT INTO hidden VALUES(1)").await;
-    execute_ok(&server, &make_bulk_insert(16, "hex(zeroblob(1000000))")).await;
+    execute_ok(&server, &make_bulk_insert(16, "hex(zeroblob(1500000))")).await;
     wait_for_memory_usage(&server, "results", |used| used > MB).await;
 
     let query = Request::get("/db/query?q=SELECT+randomblob(1000000)+FROM+t,t+u").encode();
@@ -285,6 +285,15 @@ async fn change_feed_waits_in_the_middle_of_a_write_while_memory_is_short() {
     assert_eq!(heartbeat["id"], first_id);
     drop(stalled_reads);
     assert_complete_insert(messages.into_iter().chain(feed), 16);
+}
+
+#[tokio::test]
+async fn change_feed_delivers_a_row_whose_json_fits_twice() {
+    let (server, _temp_dir) = start_with_limit(128, &[]).await;
+    let mut feed = open_feed(&server, "").filter(|message| message["through"].is_null());
+    execute_ok(&server, "INSERT INTO t VALUES(zeroblob(9000000))").await;
+    let message = feed.next().unwrap();
+    assert_eq!(message["events"][0]["new_row_id"], 1, "{}", message["error"]);
 }
 
 #[tokio::test]

@@ -559,7 +559,7 @@ fn slices_add_up_to_the_stored_group_despite_failures_and_retention() {
     let mut changes = Vec::new();
     while reader.position() < 3 {
         assert!(reader.backlog_bytes() > 0);
-        let deny = |_| Share::Results.reserve(usize::MAX / 2);
+        let deny = |_, _: &mut _| Share::Results.reserve(usize::MAX / 2);
         reader.encode_next(&AllChangesWithValues, deny).unwrap_err();
         let Some(ChangeItem::Group(slice)) = reader.read_next(&AllChangesWithValues).unwrap() else {
             panic!("a slice is missing after {} changes", changes.len());
