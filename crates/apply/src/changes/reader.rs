@@ -59,7 +59,7 @@ pub struct ChangeReader {
     cursor: Option<(Segment, u64)>,
     /// A frame reader that is positioned at `cursor`. `None` until the file is opened.
     frames: Option<FrameReader>,
-    /// See [`Self::in_slices`].
+    /// See [`Self::set_slice_bytes_max`].
     slice_bytes_max: usize,
     /// The rest of the group that precedes `cursor`, if only some of its slices have been returned.
     unfinished: Option<UnfinishedGroup>,
@@ -97,9 +97,8 @@ impl ChangeLog {
 impl ChangeReader {
     /// Makes the reader split a stored group into groups that occupy about `bytes_max` bytes of memory each. A single
     /// change is never split.
-    pub fn in_slices(mut self, bytes_max: usize) -> Self {
+    pub fn set_slice_bytes_max(&mut self, bytes_max: usize) {
         self.slice_bytes_max = bytes_max.max(1);
-        self
     }
 
     /// Returns the index of the last entry whose changes have been returned in full.

@@ -70,7 +70,10 @@ const TIME_SLICE_BYTES: u64 = 1024 * 1024;
 /// The memory for the changes that a stream decodes at a time. Their JSON is up to about four times as large.
 const SLICE_BYTES: usize = 256 * 1024;
 
-/// How long a stream waits if other requests occupy the memory that its next changes need.
+/// The slice size while memory is short. Small reservations succeed even if stalled streams have filled the share.
+const SMALL_SLICE_BYTES: usize = 4 * 1024;
+
+/// The longest delay between two attempts while other requests occupy the memory that the next changes need.
 const MEMORY_RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// The reconnection delay for a browser's `EventSource`.
@@ -101,7 +104,8 @@ async fn handle_changes(request: &mut ApiRequest, service: &Service) -> HandlerR
     let mut source = ChangeSource {
         state: Arc::clone(&request.state),
         sent_position: reader.position(),
-        reader: reader.in_slices(SLICE_BYTES),
+        reader,
+        memory_denied_at: None,
         cluster,
         tables: parse_tables(&request.params),
         has_ticket: parse_ticket(request).is_some(),
@@ -282,6 +286,8 @@ pub(crate) fn make_reconnect_response() -> ApiResponse {
 struct ChangeSource {
     state: Arc<ApiState>,
     reader: ChangeReader,
+    /// When the next changes were first denied memory.
+    memory_denied_at: Option<Instant>,
     cluster: u64,
     /// The log index in the last event ID that was sent.
     sent_position: u64,
@@ -298,6 +304,8 @@ impl ChangeSource {
     /// Reads the next changes and renders their messages. Stops once `bytes_max` bytes have been read from disk or
     /// [`CHUNK_BYTES`] bytes of messages are ready, but never in the middle of a slice.
     fn read_chunk(&mut self, bytes_max: u64, framing: Framing) -> io::Result<Bytes> {
+        let slice_bytes = self.memory_denied_at.map_or(SLICE_BYTES, |_| SMALL_SLICE_BYTES);
+        self.reader.set_slice_bytes_max(slice_bytes);
         let mut chunk = OutputBuffer::default();
         let until = self.reader.bytes_read() + bytes_max;
         while chunk.len() < CHUNK_BYTES && self.reader.bytes_read() < until {
@@ -320,6 +328,7 @@ impl ChangeSource {
                 Err(error) => return Err(error),
             }
             self.feed = feed;
+            self.memory_denied_at = None;
         }
         Ok(chunk.take())
     }
@@ -342,12 +351,16 @@ impl MessageSource for ChangeSource {
             match chunk {
                 Ok(chunk) if chunk.is_empty() => {}
                 Ok(chunk) => return Ok(chunk),
-                // A waiting stream holds no memory, so streams cannot block each other.
-                Err(error) if error.kind() == ErrorKind::ResourceBusy => {
-                    tokio::time::sleep(MEMORY_RETRY_DELAY).await;
+                Err(error) => {
+                    // A stalled read releases its memory after the stall timeout, but a stalled stream never does.
+                    let waited = self.memory_denied_at.get_or_insert_with(Instant::now).elapsed();
+                    if error.kind() != ErrorKind::ResourceBusy || waited / 2 > state.ingress.options.reads.stall_timeout
+                    {
+                        return Err(format!("could not read row changes: {error}"));
+                    }
+                    tokio::time::sleep(waited.min(MEMORY_RETRY_DELAY)).await;
                     continue;
                 }
-                Err(error) => return Err(format!("could not read row changes: {error}")),
             }
             if backlog > INLINE_BYTES_MAX {
                 tokio::task::yield_now().await;

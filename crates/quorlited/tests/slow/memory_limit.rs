@@ -297,6 +297,26 @@ async fn change_feed_delivers_a_row_whose_json_fits_twice() {
 }
 
 #[tokio::test]
+async fn stalled_change_feeds_do_not_block_another_stream_forever() {
+    let (server, _temp_dir) = start_with_limit(128, &["-http-stall-timeout", "1s"]).await;
+    let id = open_feed(&server, "").next().unwrap()["id"].clone();
+    let parameters = format!("stored_values&from={}", id.as_str().unwrap());
+    execute_ok(&server, &make_bulk_insert(3000, "randomblob(3072)")).await;
+    execute_ok(&server, "INSERT INTO t VALUES(randomblob(1000000))").await;
+    // Each of these streams keeps a chunk in memory after it has filled the socket buffers.
+    let _stalled: Vec<_> = (0..40).map(|_| open_feed(&server, &parameters)).collect();
+    wait_for_memory_usage(&server, "results", |used| used > 23 * MB).await;
+
+    // The second heartbeat would mean that the stream has been blocked for 15 seconds.
+    let mut feed = open_feed(&server, &parameters)
+        .skip(1)
+        .inspect(|message| assert!(message["through"].is_null(), "the stream is blocked"));
+    assert_complete_insert(&mut feed, 3000);
+    let error = feed.next().unwrap()["error"].to_string();
+    assert!(error.contains("need more memory"), "{error}");
+}
+
+#[tokio::test]
 async fn stored_statement_count_and_expanded_batch_size_are_limited() {
     let (server, _temp_dir) = start_with_limit(1024, &[]).await;
     let store = |id: usize, sql: &str| json!({"type": "store_sql", "sql_id": id, "sql": sql});

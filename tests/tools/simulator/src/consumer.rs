@@ -234,7 +234,7 @@ impl Mirror {
         let mut reader = node.change_capture().log().read_after(self.index);
         // The webhook reads whole groups, and the change feed reads slices.
         if through.is_multiple_of(2) {
-            reader = reader.in_slices(1000);
+            reader.set_slice_bytes_max(1000);
         }
         let view = ChangeView::all();
         let unreadable = |error: std::io::Error| CatchUpError::InvalidFeed(error.to_string());

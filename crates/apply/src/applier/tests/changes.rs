@@ -555,7 +555,8 @@ fn slices_add_up_to_the_stored_group_despite_failures_and_retention() {
     let [whole] = &read_groups(&mut fixture.log.read_after(2))[..] else {
         panic!("the entry should be stored as one group");
     };
-    let mut reader = fixture.log.read_after(2).in_slices(10_000);
+    let mut reader = fixture.log.read_after(2);
+    reader.set_slice_bytes_max(10_000);
     let mut changes = Vec::new();
     while reader.position() < 3 {
         assert!(reader.backlog_bytes() > 0);
@@ -589,6 +590,8 @@ fn no_slice_of_a_corrupt_group_is_returned() {
     let near_end = bytes.len() - 100;
     bytes[near_end] ^= 1;
     std::fs::write(&path, bytes).unwrap();
-    let item = fixture.log.read_after(2).in_slices(1).read_next(&AllChangesWithValues);
+    let mut reader = fixture.log.read_after(2);
+    reader.set_slice_bytes_max(1);
+    let item = reader.read_next(&AllChangesWithValues);
     assert_eq!(item.unwrap(), Some(ChangeItem::Gap { from: 3, to: 3 }));
 }
