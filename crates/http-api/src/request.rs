@@ -44,6 +44,9 @@ const UNRESERVED_BODY_BYTES_MAX: usize = 32 * 1024;
 /// Maximum size of a body that contains options instead of SQL statements, such as the body of `/remove`.
 const SHORT_BODY_BYTES_MAX: usize = 1 << 20;
 
+/// Rejected statements of up to this size are read to their end, even if `-http-body-bytes-max` is lower.
+const DISCARDED_BODY_BYTES_MAX: usize = 128 << 20;
+
 /// What a body contains, which determines the size of its parsed form.
 #[derive(Clone, Copy)]
 pub(crate) enum BodyFormat {
@@ -169,7 +172,11 @@ async fn receive_or_discard_body(
 ) -> Result<Bytes, ApiResponse> {
     let memory_bytes_max = Share::Requests.reservation_max() / 2;
     let received = receive_body(body, declared_length, bytes_max.min(memory_bytes_max), format, memory).await;
-    if received.is_err() && declared_length.is_some_and(|length| length <= bytes_max as u64) {
+    let discarded_bytes_max = match format {
+        BodyFormat::Statements => bytes_max.max(DISCARDED_BODY_BYTES_MAX),
+        BodyFormat::Other => bytes_max,
+    };
+    if received.is_err() && declared_length.is_some_and(|length| length <= discarded_bytes_max as u64) {
         // Read and discard the rest of the rejected body, because most clients read the response only after they have
         // sent the whole body. If the connection closed now, the client would miss the error and could not know whether
         // its write was applied.

@@ -317,6 +317,14 @@ async fn stalled_change_feeds_do_not_block_another_stream_forever() {
 }
 
 #[tokio::test]
+async fn client_that_sends_its_whole_body_first_learns_of_a_lowered_body_limit() {
+    let (server, _temp_dir) = start_with_limit(128, &["-http-body-bytes-max", "1000000"]).await;
+    let body = format!("[\"SELECT '{}'\"]", "x".repeat(30 * MB));
+    let response = Request::post("/db/execute", body).send(&server.http).unwrap();
+    assert_eq!(response.status, 413);
+}
+
+#[tokio::test]
 async fn stored_statement_count_and_expanded_batch_size_are_limited() {
     let (server, _temp_dir) = start_with_limit(1024, &[]).await;
     let store = |id: usize, sql: &str| json!({"type": "store_sql", "sql_id": id, "sql": sql});
