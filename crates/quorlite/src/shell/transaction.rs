@@ -39,6 +39,8 @@ const TRANSACTION_FAILED_MESSAGE: &str =
 const NESTED_TRANSACTION_MESSAGE: &str = "cannot start a transaction within a transaction";
 /// A buffered transaction that is larger than this is sent without the normal request timeout.
 const NO_TIMEOUT_THRESHOLD_BYTES: usize = 1_000_000;
+/// A script's transaction on a single line of this size is buffered like any other, because it may need `/db/load`.
+const DUMP_LINE_BYTES_MIN: usize = 128 * 1024;
 
 /// Maximum number of characters of a failed statement to include in the error message.
 const EXCERPT_CHARACTERS_MAX: usize = 100;
@@ -59,7 +61,9 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
         .map(syntax::to_sqlite_syntax)
         .collect();
     let is_typed = session.is_typed();
-    if session.transaction.is_autocommit() && can_send_in_one_request(&statements) {
+    let ends_with_commit = |last: &&str| sql_syntax::classify(last) == StatementKind::Control(Control::Commit);
+    let is_dump = !is_typed && text.len() > DUMP_LINE_BYTES_MIN && statements.last().is_some_and(ends_with_commit);
+    if session.transaction.is_autocommit() && !is_dump && can_send_in_one_request(&statements) {
         return run_in_one_request(session, text, &statements);
     }
     let syntax = if sql_syntax::is_complete(text) {

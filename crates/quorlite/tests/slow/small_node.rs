@@ -121,6 +121,15 @@ fn rejected_dump_is_loaded_unless_it_returns_rows() {
 }
 
 #[test]
+fn dump_on_one_line_is_loaded() {
+    let node = start_small_node(&[]);
+    let inserts = make_inserts().replace('\n', " ");
+    let dump = format!("PRAGMA foreign_keys=OFF; BEGIN; CREATE TABLE t(id, body); {inserts} COMMIT;\n");
+    run_script(&node, &[], &dump).unwrap();
+    assert_has_rows(&node, "t", ROWS);
+}
+
+#[test]
 fn user_who_may_not_load_learns_the_size_and_the_permission() {
     let users = tempfile::NamedTempFile::new().unwrap();
     let text = r#"[{"username": "app", "password": "s3cret", "perms": ["query", "execute"]},
