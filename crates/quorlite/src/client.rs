@@ -242,6 +242,15 @@ impl ApiClient {
         self.send(request)?.error_for_status()
     }
 
+    /// Fails if the user may not POST to `path`. A node rejects a large upload without reading it, so its status 401 can
+    /// be lost with the connection. It checks the permission before the method, so a GET request suffices.
+    pub fn check_permission(&self, path: &str) -> Result<(), ClientError> {
+        match self.fetch(&OutgoingRequest::get(path)) {
+            Err(error @ (ClientError::Unauthorized(_) | ClientError::Interrupted)) => Err(error),
+            Ok(_) | Err(_) => Ok(()),
+        }
+    }
+
     /// Sleeps for `duration`. If [`ApiClient::catch_interrupts`] has been called, Ctrl-C ends the sleep with
     /// [`ClientError::Interrupted`].
     pub fn sleep(&self, duration: Duration) -> Result<(), ClientError> {

@@ -165,6 +165,7 @@ impl Batch {
         if self.statements.iter().map(String::len).sum::<usize>() > WRITE_BYTES_MAX {
             bail!(ClientError::WriteTooLarge);
         }
+        client.check_permission("db/request")?;
         let body = serde_json::to_vec(&self.statements)?;
         let counter = ProgressCounter::new(Some(body.len() as u64), ProgressUnit::Bytes);
         counter.add(body.len() as u64);

@@ -465,6 +465,7 @@ fn load_buffered_transaction(session: &mut Session, open: &BufferedTransaction) 
 
 /// Sends a buffered transaction to `/db/load`.
 fn send_load_request(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
+    session.client.check_permission("db/load")?;
     let texts: Vec<&str> = open.statements.iter().map(String::as_str).collect();
     let (statements, db_timeout) = apply_timeout_pragmas(session, &texts);
     let mut text = "BEGIN;".to_owned();

@@ -41,7 +41,9 @@ fn a_read_only_user_can_query_but_not_write() {
 fn an_unauthorized_migration_is_reported_as_not_applied() {
     let (node, _users) = start_node_with_authentication();
     let directory = tempfile::tempdir().unwrap();
-    std::fs::write(directory.path().join("1.sql"), "CREATE TABLE pet(id)").unwrap();
+    // The file exceeds the socket buffers, so the server can reject it while the shell is still sending.
+    let sql = format!("CREATE TABLE pet AS SELECT '{}' AS id", "x".repeat(8_000_000));
+    std::fs::write(directory.path().join("1.sql"), sql).unwrap();
     for user in ["reader:r3ad", "runtime:r3ad"] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
         command.args(["migrate", "-u", user, "-p", &node.port.to_string()]);

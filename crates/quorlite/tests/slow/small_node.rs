@@ -141,11 +141,14 @@ fn user_who_may_not_load_learns_the_size_and_the_permission() {
         "BEGIN;\nCREATE TABLE t(id, body);\n{}COMMIT;\n",
         make_inserts().repeat(4)
     );
-    let error = run_script(&node, &["-u", "app:s3cret"], &dump).unwrap_err();
-    assert!(
-        error.contains("20.6 MB") && error.contains("\"load\" permission"),
-        "{error}"
-    );
+    // Without a check before the upload, the response would be lost in about half of the attempts.
+    for _ in 0..5 {
+        let error = run_script(&node, &["-u", "app:s3cret"], &dump).unwrap_err();
+        assert!(
+            error.contains("20.6 MB") && error.contains("\"load\" permission"),
+            "{error}"
+        );
+    }
 }
 
 #[test]
