@@ -443,6 +443,10 @@ pub(crate) fn placeholder_collations(connection: &Connection) -> rusqlite::Resul
 unsafe extern "C" fn on_collation_needed(_: *mut c_void, db: *mut ffi::sqlite3, _: c_int, name: *const c_char) {
     // SAFETY: SQLite passes a NUL-terminated name.
     let name = unsafe { CStr::from_ptr(name) };
+    // SQLite defines these collations only for UTF-8. In a UTF-16 database, it calls this hook before it adapts them.
+    if matches!(&name.to_bytes().to_ascii_uppercase()[..], b"NOCASE" | b"RTRIM") {
+        return;
+    }
     // `CString::new` cannot fail, because neither part contains a NUL. Without the marker, callers would mistake the
     // placeholder for the real collation and search indexes that use it.
     let marker = CString::new([PLACEHOLDER_MARKER.as_bytes(), name.to_bytes()].concat()).unwrap_or_default();

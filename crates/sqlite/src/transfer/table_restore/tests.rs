@@ -352,6 +352,24 @@ fn values_are_restored_bit_for_bit_in_every_encoding() {
 }
 
 #[test]
+fn built_in_collations_apply_in_a_utf16_database() {
+    let setup = "
+        CREATE TABLE Users(name COLLATE NOCASE PRIMARY KEY, code COLLATE RTRIM UNIQUE);
+        CREATE TABLE logins(name REFERENCES Users, code REFERENCES Users(code));
+        CREATE TRIGGER added AFTER INSERT ON users BEGIN SELECT 1; END;
+        INSERT INTO users VALUES('a', 'x'), ('B', 'y'), ('c', 'z'); INSERT INTO logins VALUES('A', 'x ');";
+    let fixture = Fixture {
+        past: Database::new("UTF-16le", setup),
+        current: Database::new("UTF-16le", &format!("{setup} DELETE FROM users WHERE name='c'")),
+    };
+    let plan = fixture.restore(&["users"]).unwrap();
+    let triggers = "SELECT name FROM sqlite_schema WHERE type='trigger'";
+    assert_eq!(fixture.current.query(triggers), "added");
+    assert_eq!(summarize(&plan.tables), ["Users +1 ~0 -0"]);
+    assert_eq!(summarize_violations(&plan), []);
+}
+
+#[test]
 fn text_is_converted_if_a_load_has_changed_the_encoding() {
     for (past, current) in [("UTF-8", "UTF-16be"), ("UTF-16le", "UTF-8")] {
         let mut fixture = Fixture {

@@ -30,9 +30,14 @@ struct Fixture {
 
 impl Fixture {
     fn new(setup: &str) -> Self {
+        Self::with_encoding("UTF-8", setup)
+    }
+
+    fn with_encoding(encoding: &str, setup: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let generations = GenerationStore::open(dir.path()).unwrap();
         let writer = Connection::open(generations.current().database()).unwrap();
+        writer.pragma_update(None, "encoding", encoding).unwrap();
         writer.execute_batch("PRAGMA journal_mode=WAL").unwrap();
         system_tables::create(&writer, &ReplicaState::default()).unwrap();
         writer.execute_batch(setup).unwrap();
@@ -401,6 +406,12 @@ fn selected_virtual_table_is_dumped_with_its_shadow_tables() {
     let restored = Connection::open(&path).unwrap();
     assert_same_rows(&fixture, &restored, "SELECT rowid, * FROM notes('cat')");
     assert_same_rows(&fixture, &restored, "SELECT * FROM area");
+}
+
+#[test]
+fn shadow_tables_are_found_regardless_of_case_in_a_utf16_database() {
+    let fixture = Fixture::with_encoding("UTF-16le", "CREATE VIRTUAL TABLE Notes USING fts5(a)");
+    assert_eq!(fixture.dump(&["notes"]), fixture.dump(&[]));
 }
 
 #[test]
