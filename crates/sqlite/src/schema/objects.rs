@@ -55,16 +55,16 @@ impl TableList {
     pub fn read(connection: &Connection) -> rusqlite::Result<Self> {
         let mut statement = connection.prepare(SELECT_TABLE_OPTIONS)?;
         let tables = statement.query_map([], |row| {
-            let name = row.get_ref(0)?.as_bytes().unwrap_or_default().to_vec();
+            let name = row.get_ref(0)?.as_bytes().unwrap_or_default().to_ascii_lowercase();
             let (has_rowid, is_strict) = (row.get(1)?, row.get(2)?);
             Ok((name, TableOptions { has_rowid, is_strict }))
         })?;
         tables.collect::<Result<_, _>>().map(Self)
     }
 
-    /// Returns the options of `table`. Fails unless its name is spelled as in the schema.
+    /// Returns the options of `table`. Like SQLite, ignores the case of its name.
     pub fn find_options(&self, table: &str) -> rusqlite::Result<TableOptions> {
-        let options = self.0.get(table.as_bytes());
+        let options = self.0.get(table.to_ascii_lowercase().as_bytes());
         options.copied().ok_or(rusqlite::Error::QueryReturnedNoRows)
     }
 }

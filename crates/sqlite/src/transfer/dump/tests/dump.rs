@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use proptest::prelude::*;
 use rusqlite::Connection;
+use rusqlite::config::DbConfig::SQLITE_DBCONFIG_DEFENSIVE;
 use rusqlite::types::Value;
 
 use crate::connection::extensions::{BuiltIn, Extensions, FillRandom, LocalExtension};
@@ -412,6 +413,16 @@ fn selected_virtual_table_is_dumped_with_its_shadow_tables() {
 fn shadow_tables_are_found_regardless_of_case_in_a_utf16_database() {
     let fixture = Fixture::with_encoding("UTF-16le", "CREATE VIRTUAL TABLE Notes USING fts5(a)");
     assert_eq!(fixture.dump(&["notes"]), fixture.dump(&[]));
+}
+
+#[test]
+fn table_is_dumped_if_its_definition_spells_its_name_in_another_case() {
+    // ALTER TABLE cannot change only the case of a name, so some people edit the schema instead.
+    let fixture = Fixture::new("CREATE TABLE pet(a); INSERT INTO pet VALUES(1)");
+    let edit = "PRAGMA writable_schema=ON; UPDATE sqlite_schema SET sql='CREATE TABLE Pet(a)' WHERE name='pet'";
+    fixture.writer.set_db_config(SQLITE_DBCONFIG_DEFENSIVE, false).unwrap();
+    fixture.writer.execute_batch(edit).unwrap();
+    assert_same_rows(&fixture, &fixture.dump_and_restore(), "SELECT * FROM pet");
 }
 
 #[test]
