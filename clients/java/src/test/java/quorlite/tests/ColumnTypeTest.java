@@ -1,6 +1,7 @@
 package quorlite.tests;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.sql.JDBCType;
@@ -10,6 +11,7 @@ import java.util.List;
 import java.util.Objects;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 import quorlite.tests.support.NodeFixture;
 import quorlite.tests.support.Sql;
 
@@ -48,6 +50,18 @@ class ColumnTypeTest extends NodeFixture {
             Class<?> type = Class.forName(rows.getMetaData().getColumnClassName(1));
             assertTrue(objects.stream().filter(Objects::nonNull).allMatch(type::isInstance));
         }
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void catalogSkipsAViewThatDoesNotCompile(boolean isAutoCommit) throws SQLException {
+        connection.setAutoCommit(isAutoCommit);
+        Sql.update(connection, "CREATE VIEW a_b AS SELECT 1 AS x; CREATE VIEW a1b AS SELECT * FROM dropped");
+        ResultSet columns = connection.getMetaData().getColumns(null, null, "a%", null);
+        assertTrue(columns.next());
+        assertEquals("a_b", columns.getString("TABLE_NAME"));
+        assertFalse(columns.next());
+        Sql.update(connection, "DROP VIEW a_b; DROP VIEW a1b");
     }
 
     @ParameterizedTest

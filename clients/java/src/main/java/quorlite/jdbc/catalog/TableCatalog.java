@@ -3,7 +3,10 @@ package quorlite.jdbc.catalog;
 import java.sql.DatabaseMetaData;
 import java.sql.JDBCType;
 import java.sql.SQLException;
+import java.sql.SQLSyntaxErrorException;
+import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Comparator;
 import java.util.List;
 import quorlite.jdbc.session.RowSource;
 import quorlite.jdbc.sqltext.TableDefinition;
@@ -56,7 +59,7 @@ public final class TableCatalog {
                 DECIMAL_DIGITS NUM_PREC_RADIX NULLABLE REMARKS COLUMN_DEF SQL_DATA_TYPE SQL_DATETIME_SUB
                 CHAR_OCTET_LENGTH ORDINAL_POSITION IS_NULLABLE SCOPE_CATALOG SCOPE_SCHEMA SCOPE_TABLE SOURCE_DATA_TYPE
                 IS_AUTOINCREMENT IS_GENERATEDCOLUMN""");
-        for (Object[] column : schema.query(COLUMNS, tablePattern, columnPattern)) {
+        for (Object[] column : readColumns(tablePattern, columnPattern)) {
             DeclaredType type = DeclaredType.parse((String) column[2]);
             boolean isNullable = column[3].equals(0L);
             rows.addRow()
@@ -78,6 +81,24 @@ public final class TableCatalog {
                     .set("IS_GENERATEDCOLUMN", column[6].equals(1L) ? "YES" : "NO");
         }
         return rows.build();
+    }
+
+    private List<Object[]> readColumns(String tablePattern, String columnPattern) throws SQLException {
+        try {
+            return schema.query(COLUMNS, tablePattern, columnPattern);
+        } catch (SQLSyntaxErrorException e) {
+            var columns = new ArrayList<Object[]>();
+            for (Object[] table : schema.query(TABLES, tablePattern)) {
+                String escaped = ((String) table[0]).replaceAll("[\\\\%_]", "\\\\$0");
+                try {
+                    columns.addAll(schema.query(COLUMNS, escaped, columnPattern));
+                } catch (SQLSyntaxErrorException ignored) {
+                    // A view that does not compile, or a table whose module is missing, must not hide the others.
+                }
+            }
+            columns.sort(Comparator.comparing(column -> (String) column[0]));
+            return columns;
+        }
     }
 
     /** Implements {@link DatabaseMetaData#getTableTypes}. */
