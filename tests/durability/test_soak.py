@@ -433,6 +433,8 @@ def test_soak(topology, make_cluster, quorlited, scale, request):
         "INSERT INTO position SELECT client, '[0, 0]' FROM counter WHERE client NOT LIKE '%autocommit'"
     )
     cluster.wait_converged()
+    # The setup almost fills the change log, so further writes could displace changes that CDC has not delivered yet.
+    wait_for(lambda: (writers[-1].name, 0) in webhook.events, "the delivery of the setup", TIMEOUT_S)
     for client in clients:
         client.start()
 
