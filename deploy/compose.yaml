@@ -4,8 +4,8 @@
 #   curl -sS --retry 20 --retry-all-errors --fail localhost:4001/readyz
 #
 # The database is stored in the `data` volume, and 7 days of backups and log archive in the `backups` volume.
-# `docker compose down` keeps both volumes. `down --volumes` deletes the database and the backups too. The backups do not
-# survive the loss of this machine, unless you change their location in config/backup.json.
+# `docker compose down` keeps both volumes. `down --volumes` deletes the database and the backups too. The backups do
+# not survive the loss of this machine, unless you change their location in config/backup.json.
 
 # The project's name is part of the volumes' names, so the node would start empty if it changed.
 name: quorlite
