@@ -197,7 +197,7 @@ impl UsersFile {
         }
         ensure!(
             !entry.is_expired(),
-            "the token of {name} has expired; set the new token's last day with --expires"
+            "the token of {name} has expired; set the new token's last day with --token --expires DATE"
         );
         entry.set_hash(&token)?;
         self.entries.push(entry);
