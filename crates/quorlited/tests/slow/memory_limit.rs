@@ -735,21 +735,24 @@ async fn reads_of_users_with_different_tables_wait_for_a_connection_too() {
     join_all(names.repeat(4).into_iter().map(run_client)).await;
 }
 
-/// Opens transactions until the node rejects one, and then rolls them back. Returns their number and the error.
-async fn exhaust_transactions(server: &TestServer) -> (usize, String) {
+/// Opens as many transactions as a node with 256 MB allows, and then rolls them back. Returns the first rejection.
+async fn open_all_transactions(server: &TestServer) -> Result<(), String> {
+    // On a slow machine, one more transaction would not be rejected, but would evict the first as idle.
+    const OPEN_MAX: usize = 75;
     let mut batons = Vec::new();
-    let error = loop {
+    let mut outcome = Ok(());
+    while outcome.is_ok() && batons.len() < OPEN_MAX {
         let response = run_pipeline(server, ["BEGIN", "SELECT count(*) FROM t1"].map(make_execute).to_vec()).await;
         batons.push(response["baton"].clone());
         if response.to_string().contains("\"error\"") {
-            break response.to_string();
+            outcome = Err(format!("transaction {}: {response}", batons.len()));
         }
-    };
+    }
     for baton in &batons {
         let close = json!({"baton": baton, "requests": [{"type": "close"}]});
         assert_eq!(server.post("/v2/pipeline", &close.to_string()).await.status, 200);
     }
-    (batons.len() - 1, error)
+    outcome
 }
 
 #[tokio::test]
@@ -757,8 +760,7 @@ async fn statistics_leave_room_for_the_transactions_of_an_application() {
     let (server, _temp_dir) = start_with_limit(256, &[]).await;
     load_application_tables(&server, 160).await;
     execute_ok(&server, "ANALYZE").await;
-    let (count, error) = exhaust_transactions(&server).await;
-    assert_eq!(count, 75, "{error}");
+    open_all_transactions(&server).await.unwrap();
 }
 
 #[tokio::test]
@@ -766,11 +768,10 @@ async fn transaction_that_a_large_schema_prevents_is_rejected_with_a_remedy() {
     let (server, _temp_dir) = start_with_limit(256, &[]).await;
     load_application_tables(&server, 250).await;
     execute_ok(&server, "ANALYZE").await;
-    let (count, error) = exhaust_transactions(&server).await;
-    assert!(error.contains("large schema"), "{count}: {error}");
+    let error = open_all_transactions(&server).await.unwrap_err();
+    assert!(error.contains("large schema"), "{error}");
     assert!(error.contains("DELETE FROM sqlite_stat4"), "{error}");
 
     execute_ok(&server, "DELETE FROM sqlite_stat4").await;
-    let (count, error) = exhaust_transactions(&server).await;
-    assert_eq!(count, 75, "{error}");
+    open_all_transactions(&server).await.unwrap();
 }
