@@ -17,7 +17,7 @@ use test_wait::{TEST_TIMEOUT, Wait, wait_for};
 use tokio::net::TcpListener;
 
 use crate::support::cluster::TestCluster;
-use crate::support::server::{run_quorlited, temp_data_dir};
+use crate::support::server::{peak_memory_mib, run_quorlited, temp_data_dir};
 use crate::support::streams::JsonLineStream;
 
 const CREATE_TABLE: &str = r#"["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT)"]"#;
@@ -289,13 +289,6 @@ async fn change_feed_resumes_from_a_given_log_index() {
     assert!(rejected.body.contains("start again from a backup"), "{}", rejected.body);
     // Open streams are closed at shutdown and do not delay it.
     server.stop().await;
-}
-
-/// Returns the node's peak resident memory in MiB.
-fn peak_memory_mib(server: &TestServer) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", server.process_id())).unwrap();
-    let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
-    kib.trim_end_matches("kB").trim().parse::<u64>().unwrap() >> 10
 }
 
 #[tokio::test]

@@ -27,6 +27,13 @@ pub fn temp_data_dir() -> (tempfile::TempDir, PathBuf) {
     (temp_dir, dir)
 }
 
+/// Returns the node's peak resident memory in MiB.
+pub fn peak_memory_mib(server: &TestServer) -> u64 {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", server.process_id())).unwrap();
+    let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
+    kib.trim_end_matches("kB").trim().parse::<u64>().unwrap() >> 10
+}
+
 /// Sends a GET request with `headers`, which may include a `Host` that differs from the server's address.
 pub fn send_get(server: &TestServer, target: &str, headers: &[(&str, &str)]) -> http_wire::Response {
     let request = http_wire::Request::get(target).with_headers(headers.iter().copied());

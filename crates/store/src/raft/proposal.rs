@@ -52,6 +52,16 @@ impl Proposal {
         }
     }
 
+    /// Creates a proposal that only stands for a command in the log. It must not be logged, sent or applied.
+    pub(crate) fn placeholder() -> Self {
+        Self::from_decoded(Bytes::new(), Command::default())
+    }
+
+    /// Returns whether this is a [`Self::placeholder`]. Every real encoding has at least its kind byte.
+    pub(crate) fn is_placeholder(&self) -> bool {
+        self.bytes.is_empty()
+    }
+
     /// Fault injection: appends an unknown field to the encoding, as a newer version might (invariant D11).
     #[cfg(all(debug_assertions, feature = "mutations"))]
     pub(crate) fn with_unknown_field(self) -> Self {

@@ -602,6 +602,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let mut batch = std::mem::take(&mut self.incomplete);
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
+            let entry = self.entry_source.log.resolve_placeholder(entry)?;
             self.record_delivery(entry.log_id.index)?;
             self.add_entry(&mut batch, &entry, responder).await?;
         }
@@ -825,6 +826,7 @@ pub(crate) fn decode_apply_entry(at: Position, body: Bytes) -> io::Result<apply:
 pub(super) fn to_apply_entry(entry: &RaftEntry) -> apply::Entry {
     let body = match &entry.payload {
         EntryPayload::Normal(proposal) if proposal.command().is_valid_at(position(&entry.log_id)) => {
+            debug_assert!(!proposal.is_placeholder(), "a placeholder would replace a write (D2)");
             EntryBody::Command(proposal.command().clone())
         }
         EntryPayload::Blank | EntryPayload::Normal(_) => EntryBody::Blank,

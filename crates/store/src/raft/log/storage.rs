@@ -6,6 +6,9 @@
 //! * An append or a vote is reported as complete only after the fsync that covers its data (invariant D1).
 //! * `purge` first makes SQLite durable through the purged index (invariant D6). This has to happen inside `purge`,
 //!   because openraft also purges automatically at startup.
+//! * The commands that wait to be applied use little memory (invariant D12). openraft collects the whole result of
+//!   `entries_stream`, and reads up to 1,024 more entries ahead, regardless of their size. The stream therefore contains
+//!   placeholders instead of large commands, which [`LogStorage::resolve_placeholder`] reads again one at a time.
 
 use std::collections::VecDeque;
 use std::fmt::Debug;
@@ -16,7 +19,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use apply::LastApplied;
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{Stream, StreamExt, TryStreamExt, stream};
 use memory::{Reservation, Share};
 use metrics::Registry;
 use net::BoxFuture;
@@ -35,7 +38,9 @@ use crate::raft::cluster_membership::ClusterMembership;
 use crate::raft::codec;
 use crate::raft::codec::VoteMessage;
 use crate::raft::log::latency::WriteLatency;
-use crate::raft::proposal::{EntryPayload, LogId, RaftEntry, StoredMembership, TypeConfig, Vote, log_id, position};
+use crate::raft::proposal::{
+    EntryPayload, LogId, Proposal, RaftEntry, StoredMembership, TypeConfig, Vote, log_id, position,
+};
 
 /// Maximum size of the entries in one append request. It is large enough to amortize a system call, and small enough
 /// not to delay the next frame.
@@ -44,6 +49,13 @@ const APPEND_BYTES_MAX: usize = 512 * 1024;
 /// Number of entries that `entries_stream` reads and decodes at a time, when openraft reads committed entries in order
 /// to apply them.
 const STREAM_BATCH_ENTRIES: u64 = 128;
+
+/// Maximum [`Proposal::size`] of a command in `entries_stream`. Reading a larger command again costs little compared with
+/// executing it.
+const STREAM_COMMAND_BYTES_MAX: usize = 1024;
+
+/// Maximum number of commands in one `entries_stream`, which can span the whole log after a restart.
+const STREAM_COMMANDS_MAX: u64 = 1024;
 
 /// Maximum size of the entry cache, enough for about one second of writes at full load. On a node with little memory,
 /// the cache is further limited to a quarter of the memory budget for caches ([`Share::Caches`]).
@@ -169,6 +181,21 @@ impl LogStorage {
             .collect()
     }
 
+    /// Returns `entry`, or the complete entry from the log if `entries_stream` has replaced its command with a
+    /// placeholder. The entry is committed and not yet applied, so it cannot have been truncated or purged.
+    pub(in crate::raft) fn resolve_placeholder(&self, entry: RaftEntry) -> io::Result<RaftEntry> {
+        if !matches!(&entry.payload, EntryPayload::Normal(proposal) if proposal.is_placeholder()) {
+            return Ok(entry);
+        }
+        let index = entry.log_id.index;
+        match self.read_entries(index, index + 1, 0)?.pop() {
+            Some(logged) if logged.log_id == entry.log_id => Ok(logged),
+            Some(_) | None => Err(io::Error::other(format!(
+                "could not apply entry {index}: the entry is not in the Raft log"
+            ))),
+        }
+    }
+
     /// Fails if a read returned nothing even though the log contains entry `next`. openraft would mistake a stream that
     /// ends early for a complete one.
     fn reject_empty_read(&self, entries: Vec<RaftEntry>, next: u64) -> io::Result<Vec<RaftEntry>> {
@@ -243,9 +270,18 @@ impl RaftLogReader<TypeConfig> for LogStorage {
             };
             Some((part, (storage, after)))
         });
-        Box::pin(parts.flat_map(|part| match part {
+        let entries = parts.flat_map(|part| match part {
             Ok(entries) => stream::iter(entries.into_iter().map(Ok).collect::<Vec<_>>()),
             Err(error) => stream::iter(vec![Err(error)]),
+        });
+        let mut placeholder = None;
+        Box::pin(entries.map_ok(move |mut entry| {
+            if let EntryPayload::Normal(proposal) = &mut entry.payload
+                && (proposal.size() > STREAM_COMMAND_BYTES_MAX || entry.log_id.index - start >= STREAM_COMMANDS_MAX)
+            {
+                *proposal = placeholder.get_or_insert_with(Proposal::placeholder).clone();
+            }
+            entry
         }))
     }
 }
