@@ -23,7 +23,7 @@ use sql_syntax::{BeginMode, Control, Pragma, SessionAction, Setting, StatementKi
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload, WRITE_BYTES_MAX};
 use crate::shell::session::{InputSource, Session};
 use crate::shell::statement::{RequestOutcome, StatementBatch, apply_timeout_pragmas, send_batch};
-use crate::shell::transaction_state::{BufferedTransaction, ScriptSyntax, State, TRANSACTION_TOO_LARGE_MESSAGE};
+use crate::shell::transaction_state::{BufferedTransaction, ScriptSyntax, State};
 use crate::syntax;
 
 #[cfg(test)]
@@ -37,6 +37,9 @@ const COMMIT_RETRY_DELAY: Duration = Duration::from_millis(300);
 const TRANSACTION_FAILED_MESSAGE: &str =
     "statement not run because the transaction failed and was rolled back; enter ROLLBACK and start again";
 const NESTED_TRANSACTION_MESSAGE: &str = "cannot start a transaction within a transaction";
+const NOT_LOADABLE_MESSAGE: &str = "the transaction was not run: it is too large to run from a script, because it returns rows, creates a TEMP table or \
+     uses an earlier last_insert_rowid(); split it, or run the whole script with `quorlite restore file FILE`, which \
+     discards the results";
 /// A buffered transaction that is larger than this is sent without the normal request timeout.
 const NO_TIMEOUT_THRESHOLD_BYTES: usize = 1_000_000;
 /// A script's transaction on a single line of this size is buffered like any other, because it may need `/db/load`.
@@ -61,8 +64,7 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
         .map(syntax::to_sqlite_syntax)
         .collect();
     let is_typed = session.is_typed();
-    let ends_with_commit = |last: &&str| sql_syntax::classify(last) == StatementKind::Control(Control::Commit);
-    let is_dump = !is_typed && text.len() > DUMP_LINE_BYTES_MIN && statements.last().is_some_and(ends_with_commit);
+    let is_dump = !is_typed && text.len() > DUMP_LINE_BYTES_MIN && is_one_transaction(&statements);
     if session.transaction.is_autocommit() && !is_dump && can_send_in_one_request(&statements) {
         return run_in_one_request(session, text, &statements);
     }
@@ -107,6 +109,21 @@ fn can_send_in_one_request(statements: &[&str]) -> bool {
         }
     }
     !is_open
+}
+
+/// Returns whether `statements` are a single transaction, apart from the `PRAGMA foreign_keys` that surrounds it in a dump.
+/// Only then do they remain atomic if they are not sent in one request.
+fn is_one_transaction(statements: &[&str]) -> bool {
+    let kinds = statements.iter().map(|statement| sql_syntax::classify(statement));
+    let kinds = Vec::from_iter(kinds.filter(|kind| !matches!(kind, StatementKind::Set(Setting::ForeignKeys, _))));
+    match &kinds[..] {
+        [
+            StatementKind::Control(Control::Begin(_)),
+            body @ ..,
+            StatementKind::Control(Control::Commit),
+        ] => !body.iter().any(|kind| matches!(kind, StatementKind::Control(_))),
+        _ => false,
+    }
 }
 
 /// Returns whether `statement` is a PRAGMA that the server accepts or explains only in a session.
@@ -416,7 +433,7 @@ fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction
     if open.needs_load_endpoint() {
         return load_buffered_transaction(session, open);
     }
-    let too_large = || ClientError::Usage(format!("the transaction was not run: {TRANSACTION_TOO_LARGE_MESSAGE}"));
+    let too_large = || ClientError::Usage(NOT_LOADABLE_MESSAGE.to_owned());
     if open.bytes > WRITE_BYTES_MAX {
         return Err(too_large());
     }

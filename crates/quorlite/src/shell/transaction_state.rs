@@ -18,7 +18,7 @@ const COMMANDS_ALLOWED_IN_SCRIPT_TRANSACTION: &[&str] = &[".bail", ".dbconfig", 
 /// or copy the database without the transaction's changes.
 const NON_TRANSACTIONAL_COMMANDS: &[&str] = &[".backup", ".boot", ".dump", ".import", ".restore"];
 
-pub const TRANSACTION_TOO_LARGE_MESSAGE: &str = "the transaction is too large to run from a script; save its statements to a file and load that file with \
+const TRANSACTION_TOO_LARGE_MESSAGE: &str = "the transaction is too large to run from a script; save its statements to a file and load that file with \
      `quorlite restore file FILE`";
 
 /// Maximum size in bytes of the SQL in a script's transaction, which the shell keeps in memory until COMMIT.
@@ -220,13 +220,27 @@ impl BufferedTransaction {
             || self.statements.iter().any(writes_schema) && !self.contains(StatementKind::CreateTemp)
     }
 
-    /// Returns whether a load can replace a normal write. A load returns no rows, and does not reject leftover TEMP
-    /// tables.
+    /// Returns whether a load can replace a normal write. A load returns no rows, does not reject leftover TEMP
+    /// tables, and does not start with this session's `last_insert_rowid()`.
     pub fn can_be_loaded(&self) -> bool {
         let has_returning = |text: &String| sql_syntax::contains_word(text, "RETURNING");
         !self.contains(StatementKind::Query)
             && !self.contains(StatementKind::CreateTemp)
             && !self.statements.iter().any(has_returning)
+            && !self.uses_earlier_rowid()
+    }
+
+    /// Returns whether a write calls `last_insert_rowid()` before the transaction's first INSERT has finished.
+    fn uses_earlier_rowid(&self) -> bool {
+        for text in &self.statements {
+            let uses_rowid = || sql_syntax::contains_word(text, "last_insert_rowid");
+            match sql_syntax::classify(text) {
+                StatementKind::Insert => return uses_rowid(),
+                StatementKind::UpdateOrDelete if uses_rowid() => return true,
+                _ => {}
+            }
+        }
+        false
     }
 
     fn contains(&self, kind: StatementKind) -> bool {

@@ -124,9 +124,38 @@ fn rejected_dump_is_loaded_unless_it_returns_rows() {
 fn dump_on_one_line_is_loaded() {
     let node = start_small_node(&[]);
     let inserts = make_inserts().replace('\n', " ");
-    let dump = format!("PRAGMA foreign_keys=OFF; BEGIN; CREATE TABLE t(id, body); {inserts} COMMIT;\n");
-    run_script(&node, &[], &dump).unwrap();
-    assert_has_rows(&node, "t", ROWS);
+    let dump = format!("PRAGMA foreign_keys=OFF; BEGIN; CREATE TABLE t(id, body); {inserts} COMMIT;");
+    for ending in ["\n", " PRAGMA foreign_keys=ON;\n"] {
+        run_script(&node, &[], &format!("{dump}{ending}")).unwrap();
+        assert_has_rows(&node, "t", ROWS);
+        node.execute("DROP TABLE t");
+    }
+}
+
+#[test]
+fn long_line_with_a_write_before_its_transaction_is_atomic() {
+    let node = start_small_node(&[]);
+    node.execute("CREATE TABLE t(id, body); INSERT INTO t VALUES(1, '')");
+    let body = "word ".repeat(40_000);
+    let line = format!("DELETE FROM t; BEGIN; INSERT INTO missing VALUES('{body}'); COMMIT;\n");
+    run_script(&node, &[], &line).unwrap_err();
+    assert_has_rows(&node, "t", 1);
+}
+
+#[test]
+fn transaction_that_needs_an_earlier_rowid_is_not_loaded() {
+    let node = start_small_node(&[]);
+    node.execute("CREATE TABLE t(id, body); CREATE TABLE parent(id INTEGER PRIMARY KEY); CREATE TABLE child(parent)");
+    let parent = "INSERT INTO parent VALUES(NULL);\n";
+    let rest = format!(
+        "INSERT INTO child VALUES(last_insert_rowid());\n{}COMMIT;\n",
+        make_inserts()
+    );
+    let error = run_script(&node, &[], &format!("{parent}BEGIN;\n{rest}")).unwrap_err();
+    assert!(error.contains("last_insert_rowid()"), "{error}");
+    assert_has_rows(&node, "child", 0);
+    run_script(&node, &[], &format!("BEGIN;\n{parent}{rest}")).unwrap();
+    assert_eq!(node.execute("SELECT parent FROM child"), "parent\n2\n");
 }
 
 #[test]
