@@ -623,6 +623,11 @@ fn check_join_flags(parsed: &ParsedArgs) -> CheckResult {
     )?;
     let join = parsed.list("join");
     for entry in &join {
+        // Such an entry must appear neither in an error nor in the log.
+        reject_if(
+            entry.contains(['@', '?']),
+            "-join takes Raft addresses (host:port), not URLs with credentials or parameters",
+        )?;
         reject_if(
             entry.trim().starts_with("http://") || entry.trim().starts_with("https://"),
             format!(
