@@ -216,6 +216,7 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
           aria-label="Tables"
           list="past-tables"
           placeholder="customers, orders"
+          size={40}
           value={tables}
           onInput={(event) => setTables(event.currentTarget.value)}
         />

@@ -364,7 +364,7 @@ export function TableView({ table, filter }: { table: Table; filter: string }) {
           name="filter"
           data-search
           defaultValue={filter}
-          placeholder={`${table.columns[1]?.name ?? table.columns[0]?.name} = …`}
+          placeholder={`${table.columns[1]?.name ?? table.columns[0]?.name ?? "column"} = …`}
           aria-label="Filter"
           autocomplete="off"
           spellcheck={false}

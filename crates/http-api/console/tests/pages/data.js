@@ -48,11 +48,13 @@ export const data = {
 
   "data page keeps long names apart and wraps them between words": async ({ nodes, leader, execute, open }) => {
     const url = nodes[await leader()];
-    const name = "catalogue_productattributevalue_value_multi_option";
+    const name = "wagtailcore_groupcollectionpermission_value_multi_option";
     await execute(
       url,
       `CREATE TABLE ${name}(id INTEGER PRIMARY KEY, recommended_product_id bigint REFERENCES ${name})`,
       `CREATE INDEX catalogue_product_recommended_product_id_9bfd2382 ON ${name}(recommended_product_id)`,
+      `ALTER TABLE ${name} ADD COLUMN entity_content_type_id integer`,
+      `CREATE UNIQUE INDEX catalogue_product_1e8e7112_uniq ON ${name}(entity_content_type_id, recommended_product_id)`,
     );
     const page = await open(url);
     await page.setViewportSize({ width: 1280, height: 900 });
@@ -60,7 +62,7 @@ export const data = {
     await page.getByRole("heading", { name }).waitFor();
     await page.locator(".list li:has([aria-current]) span").waitFor();
     const overflowing = await page
-      .locator(".table > header, .structure, .structure b")
+      .locator(".table > header, .structure, .structure b, .columns.two span")
       .evaluateAll((all) => all.filter((it) => it.scrollWidth > it.clientWidth).map((it) => it.textContent));
     assert.deepEqual(overflowing, []);
     const brokenWords = await page.locator(".list [aria-current]").evaluate((link) =>

@@ -665,12 +665,12 @@ Restore",kind:"danger",permission:"load",run:async()=>{try{i({plan:await mi("POS
 Restored ${v} to the state ${e.description}.`),await le()}}},{progress:f,error:m,plan:d,isRestored:g}=o;return r("section",{class:"restore-point","aria-label":"\
 Restore point",children:[r("h3",{children:["The database ",e.description]}),r("p",{children:[r("a",{class:"button",href:me(`/db/backup?at=${encodeURIComponent(e.
 at)}`),download:"before.sqlite3",children:"Download database"}),r("span",{class:"soft",children:"or restore tables:"}),r("input",{"aria-label":"Tables",list:"pa\
-st-tables",placeholder:"customers, orders",value:t,onInput:h=>n(h.currentTarget.value)}),r("datalist",{id:"past-tables",children:(H.value?.tables??[]).filter(h=>h.
-type==="table").map(h=>r("option",{value:h.name}))}),r("button",{class:"plain",disabled:!t.trim()||!!f,onClick:p,children:"Preview"}),k("load")&&r("button",{class:"\
-plain",disabled:!d||g||!!f,onClick:()=>d&&u(d),children:"Restore\u2026"})]}),r("div",{role:"status",children:[f&&r("p",{class:"soft",children:f}),!f&&!d&&!m&&r(
-"p",{class:"soft",children:t.trim()?"Click Preview to see what would change. A restore requires a preview of the same tables and time.":"To restore tables, ente\
-r their names and click Preview."}),d&&!k("load")&&r("p",{class:"soft",children:"Restoring tables requires the load permission."}),d&&r("p",{class:"soft",children:g?
-"The restore made these changes:":"The restore would make these changes:"}),d&&r(hc,{plan:d,addTable:c})]}),m&&r("p",{class:"error",role:"alert",children:m})]})}
+st-tables",placeholder:"customers, orders",size:40,value:t,onInput:h=>n(h.currentTarget.value)}),r("datalist",{id:"past-tables",children:(H.value?.tables??[]).filter(
+h=>h.type==="table").map(h=>r("option",{value:h.name}))}),r("button",{class:"plain",disabled:!t.trim()||!!f,onClick:p,children:"Preview"}),k("load")&&r("button",
+{class:"plain",disabled:!d||g||!!f,onClick:()=>d&&u(d),children:"Restore\u2026"})]}),r("div",{role:"status",children:[f&&r("p",{class:"soft",children:f}),!f&&!d&&
+!m&&r("p",{class:"soft",children:t.trim()?"Click Preview to see what would change. A restore requires a preview of the same tables and time.":"To restore tables\
+, enter their names and click Preview."}),d&&!k("load")&&r("p",{class:"soft",children:"Restoring tables requires the load permission."}),d&&r("p",{class:"soft",
+children:g?"The restore made these changes:":"The restore would make these changes:"}),d&&r(hc,{plan:d,addTable:c})]}),m&&r("p",{class:"error",role:"alert",children:m})]})}
 function fi({listing:e}){let[t,n]=_({status:"idle"}),[o,i]=_(""),[s,a]=_(""),[l,c]=_(null),p=l?.kind==="restore"?l.point:null,u=l?.kind==="undo"?l.positions:[],
 f=y=>c(y.length>0?{kind:"undo",positions:y}:null),m=y=>f(u.includes(y)?u.filter(R=>R!==y):[...u,y]),d=y=>c({kind:"restore",point:y}),g=q(null);M(()=>()=>g.current?.
 abort(),[]);let h=async()=>{g.current?.abort(),g.current=new AbortController;let{signal:y}=g.current,R=te=>y.aborted||n(te),O=new URLSearchParams({contains:o});
@@ -837,13 +837,13 @@ generated||K instanceof Uint8Array&&K.length>Lc)&&O[T]&&f({row:T,column:$,text:S
 row];$&&T!==null&&Qr(e,$,u.column,Pc(e,u.column,T,$.cells[u.column]??null)),f(null),v.current?.element.focus()},ie=O[g],Oe=a+O.length-1;return r("div",{class:"t\
 able",children:[r(Ac,{table:e,filter:t,onInserted:y}),r("form",{class:"where",onSubmit:T=>{T.preventDefault(),location.hash=Ee(e.name,new FormData(T.currentTarget).
 get("filter"))},children:[r("code",{children:"WHERE"}),r("input",{class:"mono",name:"filter","data-search":!0,defaultValue:t,placeholder:`${e.columns[1]?.name??
-e.columns[0]?.name} = \u2026`,"aria-label":"Filter",autocomplete:"off",spellcheck:!1})]}),c&&!D.value&&r("p",{class:"error",role:"alert",children:c}),n&&O.length===
-0&&!c?r("p",{class:"result-body empty",children:t?"No matching rows.":"No rows yet."}):n?r(On,{source:n,rows:O.length,version:Ce.value,options:B,grid:T=>v.current=
-T}):r("p",{class:"result-body empty soft delayed",children:c?"":"Loading\u2026"}),u&&v.current&&r(Nc,{grid:v.current,editing:u,onDone:He}),r("div",{class:"foot",
-children:[r("span",{role:"status",children:O.length>0&&`${C(a)}\u2013${C(Oe)}${typeof te=="number"?` of ${C(te)}`:""}${E.length?`, sorted by ${E.join(", ")} des\
-cending`:""}`}),r("span",{class:"grow"}),b&&ie&&r("button",{onClick:()=>yi(e,ie),children:[Nt(e,ie)?.isDeleted?"Keep":"Delete"," row"," ",ie.key.map(Se).join(",\
- ").slice(0,40)]}),r("button",{disabled:!n?.hasNewer,onClick:()=>R("newer"),children:"\u2039 Newer"}),r("button",{disabled:!n?.hasOlder,onClick:()=>R("older"),children:"\
-Older \u203A"})]}),r(Mc,{table:e,onSaved:y})]})}var Dc="200ms";async function Oc({tables:e}){for(let t of e){if(H.value?.tables!==e||document.hidden||D.value)return;t.type==="table"&&(Te.value={...Te.value,[t.
+e.columns[0]?.name??"column"} = \u2026`,"aria-label":"Filter",autocomplete:"off",spellcheck:!1})]}),c&&!D.value&&r("p",{class:"error",role:"alert",children:c}),
+n&&O.length===0&&!c?r("p",{class:"result-body empty",children:t?"No matching rows.":"No rows yet."}):n?r(On,{source:n,rows:O.length,version:Ce.value,options:B,grid:T=>v.
+current=T}):r("p",{class:"result-body empty soft delayed",children:c?"":"Loading\u2026"}),u&&v.current&&r(Nc,{grid:v.current,editing:u,onDone:He}),r("div",{class:"\
+foot",children:[r("span",{role:"status",children:O.length>0&&`${C(a)}\u2013${C(Oe)}${typeof te=="number"?` of ${C(te)}`:""}${E.length?`, sorted by ${E.join(", ")}\
+ descending`:""}`}),r("span",{class:"grow"}),b&&ie&&r("button",{onClick:()=>yi(e,ie),children:[Nt(e,ie)?.isDeleted?"Keep":"Delete"," row"," ",ie.key.map(Se).join(
+", ").slice(0,40)]}),r("button",{disabled:!n?.hasNewer,onClick:()=>R("newer"),children:"\u2039 Newer"}),r("button",{disabled:!n?.hasOlder,onClick:()=>R("older"),
+children:"Older \u203A"})]}),r(Mc,{table:e,onSaved:y})]})}var Dc="200ms";async function Oc({tables:e}){for(let t of e){if(H.value?.tables!==e||document.hidden||D.value)return;t.type==="table"&&(Te.value={...Te.value,[t.
 name]:await Pt(t,"",Dc)})}}function qc({table:e}){let t=Te.value[e.name];if(t===void 0)return null;if(t!==null)return r("span",{children:C(t)});let n=async()=>{
 Te.value={...Te.value,[e.name]:await Pt(e)}};return r("button",{class:"count","aria-label":`Count the rows of ${e.name}`,onClick:n,children:"?"})}function Ic({tables:e,
 selected:t}){let[n,o]=_(""),i=e.filter(c=>c.name.toLowerCase().includes(n.toLowerCase())),s=new Set([...Ce.value.values()].map(c=>c.table.name)),a=c=>r("li",{children:[
