@@ -309,7 +309,7 @@ impl Users {
             let user = token.grant.name.as_deref();
             warn!(
                 user,
-                "this user's token has expired; replace it with `quorlited user rotate --token --expires DATE`"
+                "this user's token has expired; replace it with `quorlited user rotate PATH NAME --token --expires DATE`"
             );
         }
     }

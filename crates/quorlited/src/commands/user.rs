@@ -357,9 +357,9 @@ fn describe_change(file: &UsersFile, name: &str, change: &UserChange) -> String 
         UserChange::Added(None) => "added permissions for every client".to_owned(),
         UserChange::Rotated(secret) => match secret.kind {
             SecretKind::Password => format!("replaced the password of {name}"),
-            SecretKind::Token => {
-                format!("added a new token for {name}; the old token stays valid until you rotate with --drop-old")
-            }
+            SecretKind::Token => format!(
+                "added a new token for {name}; the old token stays valid until it expires or you rotate with --drop-old"
+            ),
         },
         UserChange::DroppedTokens { count: 1 } => format!("dropped 1 old token of {name}"),
         UserChange::DroppedTokens { count } => format!("dropped {count} old tokens of {name}"),
