@@ -440,29 +440,33 @@ async fn join_with_limit(leader: &TestServer, megabytes: usize) -> (TestServer, 
 
 #[tokio::test]
 async fn lagging_replica_does_not_keep_its_backlog_in_memory() {
-    const WRITES: usize = 100;
+    const PAIRS: usize = 300;
     let (leader, _leader_dir) = start_with_limit(128, &["-node-id", "leader"]).await;
     let (replica, _replica_dir) = join_with_limit(&leader, 128).await;
-    let insert = json!([["INSERT INTO t VALUES(length(?))", "a".repeat(MB)]]).to_string();
-    let write = async || assert!(!leader.post_text("/db/execute", &insert).await.contains("error"));
+    let insert = json!([["INSERT INTO t VALUES(length(?))", "a".repeat(400_000)]]).to_string();
+    // A small entry can share its buffer with a large one.
+    let write_pair = async || {
+        assert!(!leader.post_text("/db/execute", &insert).await.contains("error"));
+        execute_ok(&leader, "INSERT INTO t VALUES(1)").await;
+    };
     let wait_for_rows = async |count: usize| {
         let has_rows = |response: &launcher::TestResponse| response.body.contains(&format!("[[{count}]]"));
         let query = "/db/query?level=none&q=SELECT+count(*)+FROM+t";
         replica.wait_for(query, has_rows).await;
     };
-    write().await;
-    wait_for_rows(1).await;
+    write_pair().await;
+    wait_for_rows(2).await;
     let initial_mib = peak_memory_mib(&replica);
 
     // The replica receives the large writes while it is still applying the slow one.
     replica.send_signal("STOP");
     let numbers = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT 10000000)";
     execute_ok(&leader, &format!("{numbers} INSERT INTO t SELECT count(*) FROM c")).await;
-    for _ in 0..WRITES {
-        write().await;
+    for _ in 0..PAIRS {
+        write_pair().await;
     }
     replica.send_signal("CONT");
-    wait_for_rows(WRITES + 2).await;
+    wait_for_rows(2 * PAIRS + 3).await;
     let growth_mib = peak_memory_mib(&replica) - initial_mib;
     assert!(growth_mib < 64, "the replica's memory grew by {growth_mib} MiB");
 }

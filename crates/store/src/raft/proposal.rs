@@ -1,7 +1,7 @@
 //! The [`Proposal`] that passes through Raft, and openraft's type configuration ([`TypeConfig`]).
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -54,7 +54,9 @@ impl Proposal {
 
     /// Creates a proposal that only stands for a command in the log. It must not be logged, sent or applied.
     pub(crate) fn placeholder() -> Self {
-        Self::from_decoded(Bytes::new(), Command::default())
+        static PLACEHOLDER: LazyLock<Proposal> =
+            LazyLock::new(|| Proposal::from_decoded(Bytes::new(), Command::default()));
+        PLACEHOLDER.clone()
     }
 
     /// Returns whether this is a [`Self::placeholder`]. Every real encoding has at least its kind byte.

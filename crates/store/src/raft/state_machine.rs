@@ -48,7 +48,7 @@ use crate::health::verification::scan;
 use crate::logged_sql;
 use crate::member::NodeId;
 use crate::raft::log::latency::WriteLatency;
-use crate::raft::log::storage::LogStorage;
+use crate::raft::log::storage::{LogStorage, PlaceholderResolver};
 use crate::raft::proposal::{
     LogId, ProposalReply, RaftEntry, Responder, SnapshotMeta, StoredMembership, TypeConfig, log_id, position,
 };
@@ -600,9 +600,10 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
         let mut batch = std::mem::take(&mut self.incomplete);
+        let mut resolver = PlaceholderResolver::default();
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
-            let entry = self.entry_source.log.resolve_placeholder(entry)?;
+            let entry = resolver.resolve(&self.entry_source.log, entry, entries.size_hint().0)?;
             self.record_delivery(entry.log_id.index)?;
             self.add_entry(&mut batch, &entry, responder).await?;
         }

@@ -6,9 +6,10 @@
 //! * An append or a vote is reported as complete only after the fsync that covers its data (invariant D1).
 //! * `purge` first makes SQLite durable through the purged index (invariant D6). This has to happen inside `purge`,
 //!   because openraft also purges automatically at startup.
-//! * The commands that wait to be applied use little memory (invariant D12). openraft collects the whole result of
-//!   `entries_stream`, and reads up to 1,024 more entries ahead, regardless of their size. The stream therefore contains
-//!   placeholders instead of large commands, which [`LogStorage::resolve_placeholder`] reads again one at a time.
+//! * openraft receives commands only from `limited_get_log_entries`, to replicate them. For applying, and at startup, it
+//!   keeps thousands of entries in memory regardless of their size. Those entries therefore contain placeholders, which
+//!   the state machine resolves with a [`PlaceholderResolver`] (invariant D12). Even a small command is replaced, because
+//!   it can share its buffer with a large one.
 
 use std::collections::VecDeque;
 use std::fmt::Debug;
@@ -19,7 +20,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use apply::LastApplied;
-use futures_util::{Stream, StreamExt, TryStreamExt, stream};
+use futures_util::{Stream, StreamExt, stream};
 use memory::{Reservation, Share};
 use metrics::Registry;
 use net::BoxFuture;
@@ -46,16 +47,8 @@ use crate::raft::proposal::{
 /// not to delay the next frame.
 const APPEND_BYTES_MAX: usize = 512 * 1024;
 
-/// Number of entries that `entries_stream` reads and decodes at a time, when openraft reads committed entries in order
-/// to apply them.
-const STREAM_BATCH_ENTRIES: u64 = 128;
-
-/// Maximum [`Proposal::size`] of a command in `entries_stream`. Reading a larger command again costs little compared with
-/// executing it.
-const STREAM_COMMAND_BYTES_MAX: usize = 1024;
-
-/// Maximum number of commands in one `entries_stream`, which can span the whole log after a restart.
-const STREAM_COMMANDS_MAX: u64 = 1024;
+/// Maximum number of entries that are read and decoded at a time in order to apply them.
+const READ_BATCH_ENTRIES: u64 = 128;
 
 /// Maximum size of the entry cache, enough for about one second of writes at full load. On a node with little memory,
 /// the cache is further limited to a quarter of the memory budget for caches ([`Share::Caches`]).
@@ -181,19 +174,15 @@ impl LogStorage {
             .collect()
     }
 
-    /// Returns `entry`, or the complete entry from the log if `entries_stream` has replaced its command with a
-    /// placeholder. The entry is committed and not yet applied, so it cannot have been truncated or purged.
-    pub(in crate::raft) fn resolve_placeholder(&self, entry: RaftEntry) -> io::Result<RaftEntry> {
-        if !matches!(&entry.payload, EntryPayload::Normal(proposal) if proposal.is_placeholder()) {
-            return Ok(entry);
+    /// Like [`Self::read_entries`], but replaces each command with a [placeholder](Proposal::placeholder).
+    fn read_placeholders(&self, start: u64, end: u64) -> io::Result<Vec<RaftEntry>> {
+        let mut entries = self.read_entries(start, end.min(start + READ_BATCH_ENTRIES), APPEND_BYTES_MAX)?;
+        for entry in &mut entries {
+            if let EntryPayload::Normal(proposal) = &mut entry.payload {
+                *proposal = Proposal::placeholder();
+            }
         }
-        let index = entry.log_id.index;
-        match self.read_entries(index, index + 1, 0)?.pop() {
-            Some(logged) if logged.log_id == entry.log_id => Ok(logged),
-            Some(_) | None => Err(io::Error::other(format!(
-                "could not apply entry {index}: the entry is not in the Raft log"
-            ))),
-        }
+        Ok(entries)
     }
 
     /// Fails if a read returned nothing even though the log contains entry `next`. openraft would mistake a stream that
@@ -233,7 +222,7 @@ impl RaftLogReader<TypeConfig> for LogStorage {
         let mut entries = Vec::new();
         let mut next = start;
         while next < end {
-            let part = self.read_entries(next, end, usize::MAX)?;
+            let part = self.read_placeholders(next, end)?;
             let Some(last) = part.last() else { break };
             next = last.log_id.index + 1;
             entries.extend(part);
@@ -262,7 +251,7 @@ impl RaftLogReader<TypeConfig> for LogStorage {
             if next >= end {
                 return None;
             }
-            let part = storage.read_entries(next, end.min(next + STREAM_BATCH_ENTRIES), APPEND_BYTES_MAX);
+            let part = storage.read_placeholders(next, end);
             let part = part.and_then(|entries| storage.reject_empty_read(entries, next));
             let after = match &part {
                 Ok(entries) => entries.last().map_or(end, |last| last.log_id.index + 1),
@@ -270,18 +259,9 @@ impl RaftLogReader<TypeConfig> for LogStorage {
             };
             Some((part, (storage, after)))
         });
-        let entries = parts.flat_map(|part| match part {
+        Box::pin(parts.flat_map(|part| match part {
             Ok(entries) => stream::iter(entries.into_iter().map(Ok).collect::<Vec<_>>()),
             Err(error) => stream::iter(vec![Err(error)]),
-        });
-        let mut placeholder = None;
-        Box::pin(entries.map_ok(move |mut entry| {
-            if let EntryPayload::Normal(proposal) = &mut entry.payload
-                && (proposal.size() > STREAM_COMMAND_BYTES_MAX || entry.log_id.index - start >= STREAM_COMMANDS_MAX)
-            {
-                *proposal = placeholder.get_or_insert_with(Proposal::placeholder).clone();
-            }
-            entry
         }))
     }
 }
@@ -393,6 +373,41 @@ impl LogStorage {
         let vote = self.late_vote.lock().take();
         vote.map_or(Ok(()), |vote| self.log.save_vote(vote, Box::new(|_| {})))
             .map_err(io::Error::other)
+    }
+}
+
+/// Reads the commands that placeholders stand for, during one call of the state machine.
+#[derive(Default)]
+pub(in crate::raft) struct PlaceholderResolver {
+    /// The entries that follow the last resolved entry.
+    read_ahead: std::vec::IntoIter<RaftEntry>,
+}
+
+impl PlaceholderResolver {
+    /// Returns `entry` with its real command. At least `following_count` committed entries follow it.
+    ///
+    /// Must be called before the entry counts as delivered, because a snapshot could then cause it to be purged.
+    pub(in crate::raft) fn resolve(
+        &mut self,
+        log: &LogStorage,
+        entry: RaftEntry,
+        following_count: usize,
+    ) -> io::Result<RaftEntry> {
+        if !matches!(&entry.payload, EntryPayload::Normal(proposal) if proposal.is_placeholder()) {
+            return Ok(entry);
+        }
+        let is_wanted = |logged: &RaftEntry| logged.log_id == entry.log_id;
+        if let Some(logged) = self.read_ahead.find(is_wanted) {
+            return Ok(logged);
+        }
+        let index = entry.log_id.index;
+        let end = index + READ_BATCH_ENTRIES.min(following_count as u64 + 1);
+        self.read_ahead = log.read_entries(index, end, APPEND_BYTES_MAX)?.into_iter();
+        self.read_ahead.find(is_wanted).ok_or_else(|| {
+            io::Error::other(format!(
+                "could not apply entry {index}: the entry is not in the Raft log"
+            ))
+        })
     }
 }
 

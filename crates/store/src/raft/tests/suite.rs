@@ -11,7 +11,7 @@ use metrics::Registry;
 use net::BoxFuture;
 use openraft::storage::{EntryResponder, RaftLogStorage, RaftLogStorageExt, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::testing::log::{StoreBuilder, Suite};
-use openraft::{EntryPayload, OptionalSend, StorageError, StorageHelper};
+use openraft::{EntryPayload, OptionalSend, RaftLogReader, StorageError, StorageHelper};
 use protocol::Position;
 use tempfile::TempDir;
 
@@ -21,8 +21,8 @@ use crate::environment::{Runner, tests};
 use crate::executor::Executor;
 use crate::health::ReplicaHealth;
 use crate::member::NodeId;
-use crate::raft::log::storage::{DatabaseSync, LogStorage};
-use crate::raft::proposal::{LogId, RaftEntry, SnapshotMeta, StoredMembership, TypeConfig, log_id, position};
+use crate::raft::log::storage::{DatabaseSync, LogStorage, PlaceholderResolver};
+use crate::raft::proposal::{LogId, Proposal, RaftEntry, SnapshotMeta, StoredMembership, TypeConfig, log_id, position};
 use crate::raft::snapshot::outgoing::OutgoingTransfers;
 use crate::raft::snapshot::{Snapshot, SnapshotData};
 use crate::raft::state_machine::{EntrySource, StateMachine, to_apply_entry};
@@ -174,6 +174,23 @@ impl Fixture {
 #[tokio::test(start_paused = true)]
 async fn log_and_state_machine_pass_openrafts_suite() {
     Suite::test_all(FixtureBuilder).await.expect("openraft's storage suite");
+}
+
+#[tokio::test]
+async fn openraft_receives_commands_only_to_replicate_them() {
+    let Fixture { mut log, dir: _dir, .. } = Fixture::new();
+    let entry = RaftEntry {
+        log_id: log_id(Position { term: 1, index: 0 }),
+        payload: EntryPayload::Normal(Proposal::new(Arc::default(), tokio::time::Instant::now())),
+    };
+    log.blocking_append([entry.clone()]).await.expect("appended");
+    let replicated = log.limited_get_log_entries(0, 1).await.expect("read");
+    assert_eq!(replicated[0].payload, entry.payload);
+
+    let at_startup = log.try_get_log_entries(0..1).await.expect("read").remove(0);
+    assert_eq!(at_startup.payload, EntryPayload::Normal(Proposal::placeholder()));
+    let resolved = PlaceholderResolver::default().resolve(&log, at_startup, 0);
+    assert_eq!(resolved.expect("resolved").payload, entry.payload);
 }
 
 #[tokio::test]
