@@ -111,11 +111,12 @@ fn can_send_in_one_request(statements: &[&str]) -> bool {
     !is_open
 }
 
-/// Returns whether `statements` are a single transaction, apart from the `PRAGMA foreign_keys` that surrounds it in a dump.
+/// Returns whether `statements` are a single transaction, apart from session settings such as `PRAGMA foreign_keys`.
 /// Only then do they remain atomic if they are not sent in one request.
 fn is_one_transaction(statements: &[&str]) -> bool {
     let kinds = statements.iter().map(|statement| sql_syntax::classify(statement));
-    let kinds = Vec::from_iter(kinds.filter(|kind| !matches!(kind, StatementKind::Set(Setting::ForeignKeys, _))));
+    let kinds =
+        Vec::from_iter(kinds.filter(|kind| !matches!(kind, StatementKind::Set(..) | StatementKind::Timeout(_))));
     match &kinds[..] {
         [
             StatementKind::Control(Control::Begin(_)),

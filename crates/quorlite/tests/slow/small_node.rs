@@ -125,7 +125,7 @@ fn dump_on_one_line_is_loaded() {
     let node = start_small_node(&[]);
     let inserts = make_inserts().replace('\n', " ");
     let dump = format!("PRAGMA foreign_keys=OFF; BEGIN; CREATE TABLE t(id, body); {inserts} COMMIT;");
-    for ending in ["\n", " PRAGMA foreign_keys=ON;\n"] {
+    for ending in ["\n", " PRAGMA foreign_keys=ON; PRAGMA db_timeout=0;\n"] {
         run_script(&node, &[], &format!("{dump}{ending}")).unwrap();
         assert_has_rows(&node, "t", ROWS);
         node.execute("DROP TABLE t");
