@@ -98,6 +98,7 @@ SANITIZERS = {
             "connection::extensions::tests::arguments::",
             "connection::extensions::tests::vector_",
             # The runtime of ThreadSanitizer crashes on the thousands of nested calls in these tests.
+            "limits::complexity::tests::hidden_height::",
             "limits::complexity::tests::substitution::",
             "limits::complexity::tests::deepest_statements_fit_in_half_the_stack",
         ),
