@@ -47,6 +47,19 @@ def test_new_work_follows_the_leader_and_open_transactions_stay(relayed, connect
     wait_for_leader(relayed, db)
 
 
+@pytest.mark.parametrize("begin", ["BEGIN", "begin deferred transaction"])
+def test_first_write_after_a_plain_begin_locks_the_current_leader(relayed, connect, begin):
+    db = connect(relayed.leader.url, autocommit=True)
+    db.execute(begin)
+    assert db.in_transaction
+    relayed.transfer_leadership(relayed.followers[0])
+    db.execute("INSERT INTO t VALUES (1)")
+    # This insert would take the transaction's row ID, and make its COMMIT fail.
+    with pytest.raises(quorlite.OperationalError, match="database is locked"):
+        connect(relayed.leader.url, timeout=0.1).execute("INSERT INTO t VALUES (2)")
+    db.execute("COMMIT")
+
+
 @pytest.mark.parametrize("consistency", ["none", "auto"])
 def test_local_reads_stay_on_the_listed_node(relayed, connect, consistency):
     leader, follower = relayed.leader, relayed.followers[0]

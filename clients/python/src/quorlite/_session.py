@@ -60,6 +60,7 @@ _BATCH_BYTES_MAX = 512 * 1024
 _ROLLBACK_RETRY_TIMEOUT_S = 1.0
 
 _BEGIN = _hrana.encode_step("BEGIN")
+_BEGIN_DEFERRED = _hrana.encode_step("BEGIN DEFERRED")
 _BEGIN_IMMEDIATE = _hrana.encode_step("BEGIN IMMEDIATE")
 _BEGIN_CONCURRENT = _hrana.encode_step("BEGIN CONCURRENT")
 _WRITE_LOCK = _hrana.encode_step("PRAGMA write_lock")
@@ -419,11 +420,15 @@ class Session:
 
     def _choose_begin(self, statement: Statement) -> list[bytes]:
         """Returns the step that begins a transaction implicitly for `statement`, or an empty list."""
+        needs_lock = statement.kind in _WRITES or statement.is_for_update
+        if self._deferred_begin == _BEGIN_DEFERRED and needs_lock:
+            # The write would wait for the lock anyway. If the leader changes during that wait, BEGIN IMMEDIATE moves to
+            # the new leader, whereas a deferred transaction continues without the lock, and can conflict at COMMIT.
+            return [_BEGIN_IMMEDIATE]
         if self._deferred_begin:
             return [self._deferred_begin]
         if self.in_transaction or self.autocommit is True:
             return []
-        needs_lock = statement.kind in _WRITES or statement.is_for_update
         if self.autocommit is False:
             is_isolated_query = statement.kind is Kind.QUERY and (self.begins_on_query or self.next_mode is not None)
             should_begin = needs_lock or is_isolated_query or statement.kind is Kind.SAVEPOINT
@@ -444,6 +449,9 @@ class Session:
             return Result()
         if self.has_transaction and kind in (Kind.COMMIT, Kind.ROLLBACK):
             yield from self.commit() if kind is Kind.COMMIT else self.rollback()
+            return Result()
+        if statement.is_plain_begin and not self.has_transaction:
+            yield from self.defer_begin("DEFERRED")
             return Result()
         yield from self._prepare_for_statement()
         is_autocommit = not self.in_transaction and not begin

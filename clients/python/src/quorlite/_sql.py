@@ -60,6 +60,8 @@ _KINDS = {
     "RELEASE": Kind.RELEASE,
 }
 
+_PLAIN_BEGINS = ("BEGIN", "BEGIN TRANSACTION", "BEGIN DEFERRED", "BEGIN DEFERRED TRANSACTION")
+
 
 @dataclass(frozen=True)
 class Statement:
@@ -75,6 +77,8 @@ class Statement:
     is_for_update: bool
     # Whether this is BEGIN READONLY or a PRAGMA that needs no transaction. Like a query, it can run on any node.
     can_run_locally: bool = False
+    # Whether this is BEGIN without a mode, or BEGIN DEFERRED.
+    is_plain_begin: bool = False
 
 
 def scan_statement(sql: str) -> Statement:
@@ -141,6 +145,7 @@ def _scan_tokens(sql: str, tokens: list[re.Match[str]]) -> Statement:
         has_prefix=words[0] == "WITH" or sql.startswith("\ufeff"),
         is_for_update=bool(pieces),
         can_run_locally=_can_run_locally(kind, words),
+        is_plain_begin=kind is Kind.BEGIN and " ".join(words) in _PLAIN_BEGINS,
     )
 
 
