@@ -96,19 +96,28 @@ fn check_handshake(bytes: &[u8], _: &dyn Meter) {
     }
 }
 
-/// Splits arbitrary bytes into frames, and checks that re-encoding the frames reproduces the input. The first byte
-/// determines how many bytes are fed to the frame decoder at a time.
+/// Splits arbitrary bytes into frames, and checks that re-encoding the frames reproduces the input, apart from its
+/// receipts. The first byte determines how many bytes are fed to the frame decoder at a time.
 fn check_frame_stream(bytes: &[u8], meter: &dyn Meter) {
     let Some((step, bytes)) = bytes.split_first() else {
         return;
     };
     let (frames, result) = with_memory_limit(meter, bytes.len(), || decode_frames(bytes, usize::from(*step)));
-    let written = encode_frames(&frames);
-    assert!(bytes.starts_with(&written), "received frames that were never sent");
-    assert!(
-        result.is_err() || written.len() == bytes.len(),
-        "truncated frame was not detected"
-    );
+    let mut rest = skip_receipts(bytes);
+    for frame in frames {
+        let Some(after_frame) = rest.strip_prefix(encode_frames(&[frame]).as_slice()) else {
+            panic!("received a frame that was never sent");
+        };
+        rest = skip_receipts(after_frame);
+    }
+    assert!(result.is_err() || rest.is_empty(), "truncated frame was not detected");
+}
+
+fn skip_receipts(mut bytes: &[u8]) -> &[u8] {
+    while let Some(rest) = bytes.strip_prefix(&frame::encode_receipt()) {
+        bytes = rest;
+    }
+    bytes
 }
 
 /// Builds a valid frame stream from `bytes`, flips at most one bit in it, and checks that the decoder delivers only the
