@@ -201,6 +201,36 @@ def test_byte_order_marks(make_pair):
     pair.check("execute", "SELECT * FROM log")
 
 
+def test_first_statement_after_begin_rolls_back(make_pair):
+    pair = make_pair(isolation_level=None)
+    for sql in ["INSERT INTO t (u) VALUES (1)", "BEGIN", "INSERT OR ROLLBACK INTO t (u) VALUES (1)", "SELECT u FROM t"]:
+        pair.check("execute", sql)
+
+
+def test_parameters_of_executemany_begin_the_next_transaction(make_pair):
+    def generate_rows(db):
+        for number in range(1200):
+            if number == 1010:
+                db.execute("COMMIT")
+                db.execute("BEGIN")
+            yield (number,)
+
+    pair = make_pair(isolation_level=None)
+    for db in pair.connections:
+        db.execute("BEGIN")
+        db.executemany("INSERT INTO t (u) VALUES (?)", generate_rows(db))
+    pair.check("commit")
+    pair.check("execute", "SELECT count(*) FROM t")
+
+
+@pytest.mark.parametrize("sql", ["PRAGMA defer_foreign_keys=1", "SELEC 1"])
+def test_first_statement_after_begin_takes_no_lock_unless_it_writes(make_pair, connect, sql):
+    pair = make_pair(isolation_level=None)
+    pair.check("execute", "BEGIN")
+    pair.check("execute", sql)
+    connect(autocommit=True, timeout=0.1).execute("INSERT INTO log VALUES ('not blocked')")
+
+
 def choose_call(rng):
     key, value = rng.randrange(6), rng.choice([*VALUES, 13, 13, 13])
     return rng.choice(

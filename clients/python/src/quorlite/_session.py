@@ -12,7 +12,7 @@ Invariants:
 * A transaction whose node was lost is replayed at most once, and continues only if the application cannot tell the
   difference. The replayed statements never commit. See `_journal`.
 * A deferred BEGIN is sent with the next statement. If that request fails and leaves no transaction open, the
-  transaction counts as lost, so no statement runs outside it.
+  transaction counts as lost, so no statement runs outside it. As in SQLite, INSERT OR ROLLBACK ends it instead.
 * Every request that can read or write data is reported to the session's page, if it has one. See `_page`.
 """
 
@@ -420,8 +420,7 @@ class Session:
 
     def _choose_begin(self, statement: Statement) -> list[bytes]:
         """Returns the step that begins a transaction implicitly for `statement`, or an empty list."""
-        needs_lock = statement.kind in _WRITES or statement.is_for_update
-        if self._deferred_begin == _BEGIN_DEFERRED and needs_lock:
+        if self._deferred_begin == _BEGIN_DEFERRED and statement.kind is Kind.DML:
             # The write would wait for the lock anyway. If the leader changes during that wait, BEGIN IMMEDIATE moves to
             # the new leader, whereas a deferred transaction continues without the lock, and can conflict at COMMIT.
             return [_BEGIN_IMMEDIATE]
@@ -429,6 +428,7 @@ class Session:
             return [self._deferred_begin]
         if self.in_transaction or self.autocommit is True:
             return []
+        needs_lock = statement.kind in _WRITES or statement.is_for_update
         if self.autocommit is False:
             is_isolated_query = statement.kind is Kind.QUERY and (self.begins_on_query or self.next_mode is not None)
             should_begin = needs_lock or is_isolated_query or statement.kind is Kind.SAVEPOINT
@@ -482,6 +482,8 @@ class Session:
         for batch in _split_into_batches(steps):
             # The application's iterator runs between the batches, and may have used the connection.
             yield from self._prepare_for_statement()
+            if self._deferred_begin and not begin:
+                begin = [self._deferred_begin]
             if not self.in_transaction and not begin:
                 raise sqlite3.ProgrammingError("the transaction ended while executemany() was reading its parameters")
             if not self.in_transaction:
@@ -497,6 +499,9 @@ class Session:
         has_deferred_begin, self._deferred_begin = self._deferred_begin is not None, None
         try:
             return (yield from self._send_or_replay(send, batch))
+        except sqlite3.IntegrityError:
+            # BEGIN has succeeded. If the transaction has ended, a statement such as INSERT OR ROLLBACK has ended it.
+            raise
         except BaseException:
             if has_deferred_begin and self._state is _State.IDLE:
                 self._state = _State.ABORTED
