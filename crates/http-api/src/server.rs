@@ -17,11 +17,12 @@ use std::task::{Context, Poll};
 use std::time::{Duration, Instant, SystemTime};
 
 use bytes::Bytes;
+use futures_util::StreamExt as _;
 use http_body_util::Full;
 use http_guard::body::RequestBody;
 use http_guard::connection::{BusyGuard, ConnectionState, Rejection};
 use http_guard::limiter::{ConnectionLimiter, ConnectionSlot};
-use http_guard::stream::{MonitoredStream, configure_http1};
+use http_guard::stream::{MonitoredStream, configure_http1, flush_before_error};
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use hyper::header::{self, AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, ORIGIN};
 use hyper::server::conn::{http1, http2};
@@ -299,8 +300,12 @@ struct ResponseBody {
 
 impl ResponseBody {
     fn new(payload: Payload, busy: Option<BusyGuard>) -> Self {
+        let payload = match payload.0 {
+            service::ResponseBody::Stream(chunks) => service::ResponseBody::Stream(flush_before_error(chunks).boxed()),
+            complete @ service::ResponseBody::Complete(_) => complete,
+        };
         Self {
-            payload,
+            payload: Payload(payload),
             _busy: busy,
             stream_permit: None,
             open_request: None,

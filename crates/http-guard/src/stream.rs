@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
+use futures_util::{Stream, TryStreamExt as _};
 use hyper::server::conn::http1;
 use hyper_util::rt::TokioTimer;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
@@ -24,6 +25,18 @@ pub fn configure_http1() -> http1::Builder {
         .title_case_headers(true)
         .max_buf_size(HEAD_BYTES_MAX);
     builder
+}
+
+/// Delays an error in the `chunks` of a response body, so that hyper first flushes what precedes it.
+///
+/// After an error, hyper discards its write buffer, which may still contain the response head. The client would then get
+/// no response instead of a truncated one, and a gateway would conclude that the server has failed.
+pub fn flush_before_error<T, E>(chunks: impl Stream<Item = Result<T, E>>) -> impl Stream<Item = Result<T, E>> {
+    chunks.or_else(async |error| {
+        // hyper flushes whenever the body is pending.
+        tokio::task::yield_now().await;
+        Err(error)
+    })
 }
 
 /// A connection's stream, which records its read and write progress in [`ConnectionState`].

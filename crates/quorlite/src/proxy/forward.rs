@@ -17,6 +17,7 @@ use http_body_util::combinators::UnsyncBoxBody;
 use http_body_util::{BodyExt as _, Full, StreamBody};
 use http_guard::connection::{BusyGuard, ConnectionState, Rejection};
 use http_guard::host::{is_private_name, requested_host, strip_port};
+use http_guard::stream::flush_before_error;
 use hyper::body::{Frame, Incoming};
 use hyper::header::{CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderValue, RETRY_AFTER};
 use hyper::upgrade::OnUpgrade;
@@ -477,7 +478,7 @@ fn hides_unknown_outcome(response: &Response<NodeBody>) -> bool {
 }
 
 fn into_body(chunks: impl Stream<Item = io::Result<Bytes>> + Send + 'static) -> ProxyBody {
-    StreamBody::new(chunks.map_ok(Frame::data)).boxed_unsync()
+    StreamBody::new(flush_before_error(chunks).map_ok(Frame::data)).boxed_unsync()
 }
 
 /// Returns the next step for a request with `headers` that the proxy rejects. A rejection describes only this attempt of

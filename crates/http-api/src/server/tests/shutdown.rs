@@ -1,10 +1,19 @@
 //! Tests connection handling and graceful shutdown.
 
+use std::convert::Infallible;
+
+use bytes::Bytes;
+use futures_util::stream;
+use http_guard::stream::configure_http1;
 use http_wire::{Request, Response};
 use hyper::Method;
-use tokio::io::AsyncWriteExt as _;
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
+use service::TruncatedBody;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
+use crate::server::ResponseBody;
 use crate::tests::TestServer;
 
 #[tokio::test]
@@ -39,4 +48,25 @@ async fn unread_body_does_not_close_the_connection() {
         // Send the body only after the response has arrived.
         socket.write_all(b"a body").await.unwrap();
     }
+}
+
+#[tokio::test]
+async fn body_that_fails_at_once_is_truncated_after_the_head() {
+    let service = service_fn(async |_| {
+        let chunks = stream::iter([Ok(Bytes::from("rows")), Err(TruncatedBody::leader_lost())]);
+        let payload = service::ResponseBody::Stream(Box::pin(chunks)).into();
+        Ok::<_, Infallible>(hyper::Response::new(ResponseBody::new(payload, None)))
+    });
+    let (mut client, server) = tokio::io::duplex(4096);
+    let request = Request::new("GET", "/db/query", "");
+    client.write_all(&request.encode()).await.unwrap();
+
+    let served = configure_http1().serve_connection(TokioIo::new(server), service).await;
+
+    assert!(served.is_err());
+    let mut received = String::new();
+    client.read_to_string(&mut received).await.unwrap();
+    assert!(received.starts_with("HTTP/1.1 200 OK\r\n"), "{received:?}");
+    // The empty chunk that ends a complete body is missing.
+    assert!(received.ends_with("\r\n\r\n4\r\nrows\r\n"), "{received:?}");
 }
