@@ -88,7 +88,10 @@ function Relations({ table }: { table: Table }) {
               <Identifier name={item.on} />
             </b>
             <span>
-              → <a href={tableUrl(item.table)}>{item.table}</a>
+              →{" "}
+              <a href={tableUrl(item.table)}>
+                <Identifier name={item.table} />
+              </a>
             </span>
           </li>
         ))}

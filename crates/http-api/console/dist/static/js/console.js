@@ -122,13 +122,13 @@ ount",function(e,t){if(typeof t.type=="string"){var n=t.__e;if(n){var o=n.U;if(o
 for(var c in a)l[c]=a[c]}t.__np=void 0}else{var p=t.__c;if(p){p.__$f|=8;var u=p.__$u;u&&(p.__$u=void 0,u.d())}}e(t)});yt("__h",function(e,t,n,o){o<3&&(t.__$f|=2),
 e(t,n,o)});vt.prototype.shouldComponentUpdate=function(e,t){if(this.__R)return!0;var n=this.__$u,o=n&&n.s!==void 0;for(var i in t)return!0;if(this.__f||typeof this.
 u=="boolean"&&this.u===!0){var s=2&this.__$f;if(!(o||s||4&this.__$f)||1&this.__$f)return!0}else if(!(o||4&this.__$f)||3&this.__$f)return!0;for(var a in e)if(a!==
-"__source"&&e[a]!==this.props[a])return!0;for(var l in this.props)if(!(l in e))return!0;return!1};function Yi(e,t){return be(function(){return x(e,t)},[])}var Xi=function(e){queueMicrotask(function(){queueMicrotask(e)})};function Zi(){dr(function(){for(var e;e=Ao.shift();)Mo.call(e)})}function Oo(){Ao.push(this)===1&&(L.requestAnimationFrame||Xi)(Zi)}var We=x(null),J=class extends Error{constructor(n,o){super(o);this.status=n}status},$e=class extends Error{},ea={401:"Permission denied.",404:"This node does n\
+"__source"&&e[a]!==this.props[a])return!0;for(var l in this.props)if(!(l in e))return!0;return!1};function Yi(e,t){return be(function(){return x(e,t)},[])}var Xi=function(e){queueMicrotask(function(){queueMicrotask(e)})};function Zi(){dr(function(){for(var e;e=Ao.shift();)Mo.call(e)})}function Oo(){Ao.push(this)===1&&(L.requestAnimationFrame||Xi)(Zi)}var We=x(null),Y=class extends Error{constructor(n,o){super(o);this.status=n}status},$e=class extends Error{},ea={401:"Permission denied.",404:"This node does n\
 ot support this operation.",503:"The node is overloaded or has no leader."},me=e=>new URL(`..${e}`,location.href).href;function mr(){let e=We.value;if(!e)return{};
 let t=new TextEncoder().encode(`${e.name}:${e.password}`);return{authorization:`Basic ${btoa(String.fromCharCode(...t))}`}}var fr=(e,t)=>e>=200&&e<=299||e===507&&
 !!t?.startsWith("application/json");async function ne(e,t={}){let n;try{n=await fetch(me(e),{...t,headers:{"x-quorlite-console":"1",...mr(),...t.headers},credentials:We.
 value?"omit":"same-origin",cache:"no-store"})}catch(i){throw t.signal?.aborted?i:new $e("The node is unreachable.")}if(fr(n.status,n.headers.get("content-type")))
 return n;if([502,503,504].includes(n.status)&&!n.headers.has("x-rqlite-version"))throw new $e(`The node is unreachable. A gateway returned HTTP ${n.status}.`);let o=(await n.
-text().catch(()=>"")).trim();throw new J(n.status,o||ea[n.status]||`The node returned HTTP ${n.status}.`)}async function oe(e,t){return(await ne(e,t)).json()}async function*Sn(e){
+text().catch(()=>"")).trim();throw new Y(n.status,o||ea[n.status]||`The node returned HTTP ${n.status}.`)}async function oe(e,t){return(await ne(e,t)).json()}async function*Sn(e){
 let t=e.body?.pipeThrough(new TextDecoderStream).getReader();for(let n="";t;){let{value:o="",done:i}=await t.read(),s=(n+o).split(`
 `);if(n=i?"":s.pop()??"",yield*s.filter(a=>a!==""),i)return}}function xn(e,t={}){let n=i=>`'${i.replaceAll("'","'\\''")}'`,o=["curl"];return t.method&&o.push("-\
 X",t.method),t.type&&o.push("-H",n(`Content-Type: ${t.type}`)),t.body!==void 0&&o.push("--data-binary",n(t.body)),[...o,n(me(e))].join(" ")}function qo(e){let t=new Map;for(let n of e.split(`
@@ -148,25 +148,25 @@ g])):{"":f},log:t.get("quorlite_log_bytes")??NaN,database:(t.get("quorlite_datab
 t_memory_bytes")??NaN}}var na=[["queue","queue"],["flush","local fsync"],["replicate","replication to a quorum"],["apply","SQL execution"],["reply","response"]];
 function Ho(e,t){let n="quorlite_write_stage_duration_seconds";return na.flatMap(([o,i])=>{let s=`{stage="${o}"}`,a=p=>(t.get(`${n}_${p}${s}`)??0)-(e.get(`${n}_${p}${s}`)??
 0),[l,c]=[a("sum"),a("count")];return c>0?[{name:i,ms:l/c*1e3}]:[]})}var A=x(null),U=x([]),je=x([]),it=x(null),vr=x(null),st=x([]),Ke=x({user:null,permissions:["all"]}),Re=x(!1),D=x(null),br=new Map,P=ve(()=>A.value?.store.node_id??
-""),Y=ve(()=>U.value.find(e=>e.leader&&e.reachable)?.id??A.value?.store.leader?.node_id??""),Ve=ve(()=>P.value!==""&&Y.value===P.value),Ge=ve(()=>U.value.some(e=>e.
-id===P.value&&!e.voter&&!e.catching_up)),at=ve(()=>A.value!==null&&Y.value===""&&D.value===null),Tn=e=>je.value.some(t=>t.name===e),k=e=>Ke.value.permissions.some(
+""),X=ve(()=>U.value.find(e=>e.leader&&e.reachable)?.id??A.value?.store.leader?.node_id??""),Ve=ve(()=>P.value!==""&&X.value===P.value),Ge=ve(()=>U.value.some(e=>e.
+id===P.value&&!e.voter&&!e.catching_up)),at=ve(()=>A.value!==null&&X.value===""&&D.value===null),Tn=e=>je.value.some(t=>t.name===e),k=e=>Ke.value.permissions.some(
 t=>t==="all"||t===e),ra=2e3,oa=5e3,Ht=ve(()=>Math.max(A.value?.store.raft?.commit_index??0,...U.value.filter(e=>!e.quarantine).map(e=>e.applied_index??0)));function ze(e){
 return e.quarantine?"quarantined":e.blocked_index?"blocked":void 0}function Ft(e){if(e.leader&&e.reachable&&!e.blocked_index)return 0;let t=it.value?.get(`quorl\
 ite_raft_follower_lag_entries{follower="${e.id}"}`),n=e.applied_index&&Ht.value-e.applied_index;return ze(e)||Number.isNaN(t)?n:t??n}function sa(e){let t=Date.now();
 U.value=e;for(let n of e){let o=Ft(n),i=(br.get(n.id)??[]).filter(({at:s})=>t-s<3e4);o!==void 0&&br.set(n.id,[...i,{at:t,behind:o}])}}function Cn(e){let t=br.get(
 e)??[],[n,o]=[t[0],t.at(-1)];if(!n||!o||o.behind<=100||o.at-n.at<4e3)return;let i=(n.behind-o.behind)*1e3/(o.at-n.at);return i>0?o.behind/i:void 0}async function Ko(){
-let[e,t,n]=await Promise.all([oe("/nodes?nonvoters&ver=2&timeout=2s").catch(o=>{if(o instanceof J&&o.status===503)return{nodes:[]};throw o}),oe("/status"),oe("/\
+let[e,t,n]=await Promise.all([oe("/nodes?nonvoters&ver=2&timeout=2s").catch(o=>{if(o instanceof Y&&o.status===503)return{nodes:[]};throw o}),oe("/status"),oe("/\
 quorlite/problems?timeout=2s")]);je.value=n.problems,A.value=t,sa(e.nodes)}var St=[],ia='quorlite_write_stage_duration_seconds_count{stage="apply"}',aa=60/wt+1;
 async function la(){let e=qo(await(await ne("/metrics")).text());e.set("at",Date.now()/1e3),it.value=e,st.value=[...st.value,jo(e)].slice(-_e),vr.value=St.find(
 t=>t.has(ia))??null}function jo(e){return St.push(e),St.length>aa&&St.shift(),gr(St)}function ca(e){St.length=0;let t=Array.from({length:Math.min(_e,e)},()=>gr(
 []));st.value=[...st.value,...t].slice(-_e)}function Fo(e,t,n=()=>{}){let o=0,i=Date.now(),s=async()=>{let c=Math.round((Date.now()-i)/e)-1;c>0&&n(c),i=Date.now();
-try{await t(),D.value=null}catch(p){p instanceof $e&&(D.value??=Date.now()),p instanceof J&&p.status===401&&(Re.value=!0)}a()},a=()=>{clearTimeout(o),!(document.
+try{await t(),D.value=null}catch(p){p instanceof $e&&(D.value??=Date.now()),p instanceof Y&&p.status===401&&(Re.value=!0)}a()},a=()=>{clearTimeout(o),!(document.
 hidden||Re.value)&&(o=setTimeout(s,D.value?Math.min(e,ra):e))},l=()=>{clearTimeout(o),!document.hidden&&!Re.value&&s()};document.addEventListener("visibilitycha\
-nge",l),Re.subscribe(()=>rt(l))}var Vo=()=>Ko().catch(()=>{});async function Wo(){Ke.value=await oe("/quorlite/me").catch(e=>(e instanceof J&&e.status===401&&(We.
+nge",l),Re.subscribe(()=>rt(l))}var Vo=()=>Ko().catch(()=>{});async function Wo(){Ke.value=await oe("/quorlite/me").catch(e=>(e instanceof Y&&e.status===401&&(We.
 value=null),Ke.value)),Re.value=!k("status")}async function Go(){await Wo(),Re.value||(st.value=(await Uo().catch(()=>[])).map(jo)),Fo(oa,Ko),Fo(wt*1e3,la,ca),We.
 subscribe(e=>{e&&Wo()})}var ua=new Intl.NumberFormat("en-US"),C=e=>ua.format(Math.round(e)),N=(e,t,n=`${t}s`)=>`${C(e)} ${e===1?t:n}`;function xt(e){return e<.01?`${(e*1e3).toFixed(1)}\
  ms`:e<1?`${Math.round(e*1e3)} ms`:e<100?`${e.toFixed(1)} s`:V(e)}function V(e){return e<90?`${Math.max(1,Math.round(e))} s`:e<5400?`${Math.round(e/60)} min`:e<
-36*3600?`${Math.round(e/3600)} h`:`${Math.round(e/86400)} days`}var zo=["B","kB","MB","GB","TB"];function X(e){let t=0;for(;e>=1e3&&t<zo.length-1;t++)e/=1e3;return`${t===
+36*3600?`${Math.round(e/3600)} h`:`${Math.round(e/86400)} days`}var zo=["B","kB","MB","GB","TB"];function Z(e){let t=0;for(;e>=1e3&&t<zo.length-1;t++)e/=1e3;return`${t===
 0||e>=100?Math.round(e):e.toPrecision(3)} ${zo[t]}`}var Qo=e=>e.replace(/^dir:(.*?)\/*, file:/,"$1/"),Wt=e=>String(e).padStart(2,"0");function lt(e){let t=new Date(
 e),n=`${Wt(t.getHours())}:${Wt(t.getMinutes())}`,o=`${t.getFullYear()}-${Wt(t.getMonth()+1)}-${Wt(t.getDate())}`;return t.toDateString()===new Date().toDateString()?
 n:`${o} ${n}`}var se=e=>`${lt(e)}:${Wt(new Date(e).getSeconds())}`;function ye(e,t="and"){return e.length<2?e[0]??"":`${e.slice(0,-1).join(", ")} ${t} ${e.at(-1)}`}var da=Symbol.for("pv"),pa=0;function r(e,t,n,o,i,s){t||(t={});var a,l,c=t;if("ref"in c&&typeof e!="function")for(l in c={},t)l=="ref"?a=t[l]:c[l]=t[l];var p={type:e,props:c,key:n,ref:a,__k:null,
@@ -230,14 +230,14 @@ foreignKeys)l.to.length===0&&(l.to=yr(s.get(l.table)));return{tables:[...s.value
 t=>t.name);async function Pa(e,t){let n=e.filter(([,a])=>a!=="table").map(([a])=>({sql:`${os} WHERE m.type <> 'trigger' AND m.name = ${Pe(G(a))}`})),o=[];if(n.length===
 0)return o;let i=`/db/query?${ct}&skip_statistics&level=${t}`,s=await we(i,n,(a,l,c)=>(o.push(...c),!0));if(s.error)throw new Error(s.error);return o}async function le(e="\
 weak"){try{let t=await mt(Ra,`&level=${e}`),[n,o]=t;n&&o&&(o.rows=o.rows.concat(await Pa(n.rows,e))),H.value=La(t),Pn.value=""}catch(t){if(e!=="none")return le(
-"none");Pn.value=t.message}}var ss=e=>["CREATE","DROP","ALTER"].includes(e);var kt=x(null),is=0;function Z(e,t="status"){kt.value={text:e,role:t},clearTimeout(is),is=setTimeout(()=>kt.value=null,4e3)}async function W(e,t="Copied."){if(navigator.
+"none");Pn.value=t.message}}var ss=e=>["CREATE","DROP","ALTER"].includes(e);var kt=x(null),is=0;function ee(e,t="status"){kt.value={text:e,role:t},clearTimeout(is),is=setTimeout(()=>kt.value=null,4e3)}async function W(e,t="Copied."){if(navigator.
 clipboard)await navigator.clipboard.writeText(e);else{let n=document.createElement("textarea");n.value=e,(document.querySelector("dialog[open]")??document.body).
-append(n),n.select(),document.execCommand("copy"),n.remove()}Z(t)}function as(e,t,n){let o=document.createElement("a");o.href=URL.createObjectURL(new Blob(e,{type:n})),
-o.download=t,o.click(),setTimeout(()=>URL.revokeObjectURL(o.href),6e4)}function ee({name:e}){return r(S,{children:e.split(/(?<=_)(?!_)/).flatMap((t,n)=>n===0?t:[r("wbr",{}),t])})}var z=x(null);function Me(e){let t=q(null);return pe(()=>{let n=t.current,o=document.activeElement;return n?.showModal(),()=>{n?.close(),o instanceof HTMLElement&&
+append(n),n.select(),document.execCommand("copy"),n.remove()}ee(t)}function as(e,t,n){let o=document.createElement("a");o.href=URL.createObjectURL(new Blob(e,{type:n})),
+o.download=t,o.click(),setTimeout(()=>URL.revokeObjectURL(o.href),6e4)}function J({name:e}){return r(S,{children:e.split(/(?<=_)(?!_)/).flatMap((t,n)=>n===0?t:[r("wbr",{}),t])})}var z=x(null);function Me(e){let t=q(null);return pe(()=>{let n=t.current,o=document.activeElement;return n?.showModal(),()=>{n?.close(),o instanceof HTMLElement&&
 o.focus()}},[]),r("dialog",{ref:t,class:e.class,"aria-label":e.label,onCancel:n=>{n.preventDefault(),e.onClose()},onClick:n=>n.target===t.current&&e.onClose(),children:r(
 "div",{children:e.children})})}function ls(){let e=z.value;return e&&r(Na,{options:e},e.title)}function Na({options:e}){let[t,n]=_({busy:!1,error:"",denied:!1,typed:""}),
-o=()=>z.value=null,i=async()=>{n(l=>({...l,busy:!0,error:""}));try{await e.run(),z.value===e&&o()}catch(l){let c=l instanceof J&&l.status===401;n(p=>({...p,busy:!1,
-denied:c,error:l.message}))}},{request:s,requiredText:a}=e;return r(Me,{label:e.title,onClose:o,children:[r("h2",{children:r(ee,{name:e.title})}),r("ul",{children:e.
+o=()=>z.value=null,i=async()=>{n(l=>({...l,busy:!0,error:""}));try{await e.run(),z.value===e&&o()}catch(l){let c=l instanceof Y&&l.status===401;n(p=>({...p,busy:!1,
+denied:c,error:l.message}))}},{request:s,requiredText:a}=e;return r(Me,{label:e.title,onClose:o,children:[r("h2",{children:r(J,{name:e.title})}),r("ul",{children:e.
 lines.map(l=>r("li",{children:l}))}),s&&r("p",{class:"request",children:[r("code",{children:`${s.method} ${s.path} ${s.body??""}`}),r("button",{type:"button",onClick:()=>W(
 xn(s.path,s)),children:"Copy as curl"})]}),t.denied?r(Ma,{permission:e.permission}):t.error&&r("p",{class:"error",role:"alert",children:t.error}),r("form",{onSubmit:l=>{
 l.preventDefault(),i()},children:[a&&r("label",{class:"typed",children:["Type ",r("code",{children:a}),r("input",{value:t.typed,onInput:l=>n({...t,typed:l.currentTarget.
@@ -327,9 +327,9 @@ Uint8Array?`{"$blob":"${Kt(e)}"}`:e===null||typeof e=="string"?JSON.stringify(e)
 `}{${n.map((i,s)=>`${JSON.stringify(t[s])}:${Ga(i)}`).join()}}`}var ys=e=>e==="json"?`
 ]
 `:"";function ws(e,t,n){return vs[e](t)+n.map((o,i)=>_s(e,t,o,i===0)).join("")+ys(e)}var za={csv:"text/csv",json:"application/json",markdown:"text/markdown"};async function Cr(e,t){
-let{columns:n}=t,o=[],i=0,s=a=>{for(let l=0;l<a.length;l+=hs)o.push(a.slice(l,l+hs).map(c=>_s(e,n,c,i++===0)).join(""));return!0};if(t.state==="truncated"){Z("F\
-etching all rows\u2026");let a=await we(`/db/query?${ct}&level=${t.level}`,[t.statement],(c,p,u)=>({columns:n}=p,s(u))),l=a.error??a.results[0]?.error;if(l)return Z(
-`Download failed: ${l}`)}else s(t.rows);as([vs[e](n),...o,ys(e)],`result.${e}`,za[e]),Z(`${N(i,"row")} saved.`)}var Qa=/--[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|'(?:[^']|'')*(?:'|$)|"((?:[^"]|"")*)(?:"|$)|`((?:[^`]|``)*)(?:`|$)|\[([^\]]*)(?:\]|$)|\?\d*|[:@$][\p{L}_\d$]+|[\p{L}_][\p{L}\d_$]*|\d[\w.]*|\s+|./gsu;
+let{columns:n}=t,o=[],i=0,s=a=>{for(let l=0;l<a.length;l+=hs)o.push(a.slice(l,l+hs).map(c=>_s(e,n,c,i++===0)).join(""));return!0};if(t.state==="truncated"){ee("\
+Fetching all rows\u2026");let a=await we(`/db/query?${ct}&level=${t.level}`,[t.statement],(c,p,u)=>({columns:n}=p,s(u))),l=a.error??a.results[0]?.error;if(l)return ee(
+`Download failed: ${l}`)}else s(t.rows);as([vs[e](n),...o,ys(e)],`result.${e}`,za[e]),ee(`${N(i,"row")} saved.`)}var Qa=/--[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|'(?:[^']|'')*(?:'|$)|"((?:[^"]|"")*)(?:"|$)|`((?:[^`]|``)*)(?:`|$)|\[([^\]]*)(?:\]|$)|\?\d*|[:@$][\p{L}_\d$]+|[\p{L}_][\p{L}\d_$]*|\d[\w.]*|\s+|./gsu;
 function*qn(e){for(let t of e.matchAll(Qa)){let n=t[0],[o,i]=[t.index,t.index+n.length],s=t[1]??t[2]??t[3];/^(?:\s|--|\/\*)/.test(n)||(s!==void 0?yield{kind:"wo\
 rd",text:`"${s}`,from:o,to:i}:/^(?:\?|[:@$].)/.test(n)?yield{kind:"parameter",text:n,from:o,to:i}:/^[\p{L}_]/u.test(n)?yield{kind:"word",text:n,from:o,to:i}:yield{
 kind:{";":"end","(":"open",")":"close"}[n]??"other",text:n,from:o,to:i})}}var Ja=new Set(["SELECT","VALUES","EXPLAIN","PRAGMA"]),Ya=new Set(["SELECT","VALUES","\
@@ -356,12 +356,12 @@ o,i.servedBy=t.servedBy,i.index=t.index,i.columns=a?.columns??i.columns,i.affect
 a?.last_insert_id,i.error=a?.error??t.error??(a||t.isTruncated?"":"Skipped because an earlier statement failed."),i.state=t.isTruncated?"truncated":i.error?"fai\
 led":"done"}),Jt()}function Gt(e,t,n){for(let o of e)o.state="failed",o.error=n.aborted?"Canceled.":t.message;Jt()}async function Rs(e,t,n){let o=`/db/query${Qt(
 t)}`;for(let i=1;;i++){let s=performance.now();try{let a=await(In(e.part)?Ue:we)(o,[e.statement],$r([e],s,!0),{signal:n});return ce.value=null,Rr([e],a,s)}catch(a){
-if(!(a instanceof J&&a.status===503&&i<ol)||n.aborted)return i>1&&(ce.value=null),Gt([e],a,n);ce.value={text:`${a.message.replace(/\.$/,"")}. Retrying in 1 s.`},
+if(!(a instanceof Y&&a.status===503&&i<ol)||n.aborted)return i>1&&(ce.value=null),Gt([e],a,n);ce.value={text:`${a.message.replace(/\.$/,"")}. Retrying in 1 s.`},
 await new Promise(c=>setTimeout(c,Cs))}}}async function Ls(e,t,n,o){let i=performance.now(),s=()=>{Ms(async a=>Ls(e,t,n,a))};try{let a=e.map(m=>m.statement),c=`${e.
 some(m=>xe(m.part)||/\breturning\b/i.test(m.part.sql))?"/db/request":"/db/execute"}${Qt(t)}`,u=await(e.some(m=>In(m.part))?Ue:we)(c,a,$r(e,i,!1),{signal:o,headers:{
 "idempotency-key":n}});Rr(e,u,i);let f=e.some(m=>m.error);u.code==="outcome_unknown"?ce.value={text:"The outcome of this write is unknown. It is safe to retry: \
 the write will not be applied twice.",retry:s}:f&&e.length>1&&(ce.value={text:"All statements were rolled back."}),!f&&e.some(m=>ss(m.part.verb))&&le()}catch(a){
-Gt(e,a,o),a instanceof J&&a.status===503?ce.value={text:"Nothing was written.",retry:s}:(a instanceof $e||o.aborted)&&(ce.value={text:"The outcome of this write\
+Gt(e,a,o),a instanceof Y&&a.status===503?ce.value={text:"Nothing was written.",retry:s}:(a instanceof $e||o.aborted)&&(ce.value={text:"The outcome of this write\
  is unknown. It is safe to retry: the write will not be applied twice.",retry:s})}}var sl=["COMMIT","END","ROLLBACK"],Lr=e=>sl.includes(e.verb)&&!e.words.has("t\
 o");function il(e){if(e.some(n=>n.part.verb==="SAVEPOINT"))return!0;let t=e.findLastIndex(n=>n.part.verb==="BEGIN");return t>=0&&!e.slice(t).some(n=>Lr(n.part))}
 async function al(e){let t=await we("/db/request",[pt()],()=>!0,{signal:e,headers:{"x-quorlite-session":"new"}}),n=t.error??t.results[0]?.error;if(n||!t.session)
@@ -371,13 +371,13 @@ if(!s){if(F.value=null,e.verb==="ROLLBACK")return{results:[{}],servedBy:null,ind
 ady failed")}}s&&(F.value=ft),Ct==="new"&&(Ct=await al(i));let a={"x-quorlite-session":Ct};!s&&F.value&&(a["x-quorlite-transaction"]=F.value);let l=await we(`/d\
 b/request${n}`,[t],o,{signal:i,headers:a});return l.session&&l.code!=="outcome_unknown"&&(Ct=l.session,F.value=l.transaction??(s?ft:null)),l}async function ll(e,t,n){
 F.value||(Ct="new");for(let[o,i]of e.entries()){let s=performance.now();try{Rr([i],await Ps(i.part,i.statement,Qt(t),$r([i],s,!1),n),s)}catch(a){let l=a instanceof
-J&&a.status===409||n.aborted,c=Lr(i.part);l&&F.value&&!((c||i.part.verb==="RELEASE")&&n.aborted)&&(F.value=c?null:ft),Gt([i],a instanceof J&&a.status===409?new Error(
+Y&&a.status===409||n.aborted,c=Lr(i.part);l&&F.value&&!((c||i.part.verb==="RELEASE")&&n.aborted)&&(F.value=c?null:ft),Gt([i],a instanceof Y&&a.status===409?new Error(
 JSON.parse(a.message).error):a,n)}if(i.error)return Gt(e.slice(o+1),new Error("Skipped because an earlier statement failed."),n)}}async function Pr(e){try{let{error:t}=await Ps(
 {verb:e,words:new Set},{sql:e},"",()=>!0);if(t)throw new Error(t);ce.value={text:e==="COMMIT"?"The transaction was committed.":"The transaction was rolled back."}}catch(t){
-let n=t instanceof J&&t.status===409;n&&(F.value=null),ce.value={text:n?JSON.parse(t.message).error:t.message}}}var ht=x(null);function Un(){ht.value?.abort(),ht.
+let n=t instanceof Y&&t.status===409;n&&(F.value=null),ce.value={text:n?JSON.parse(t.message).error:t.message}}}var ht=x(null);function Un(){ht.value?.abort(),ht.
 value=null}async function Ns(e){let t=new AbortController,{signal:n}=t;for(ht.value=t;!n.aborted&&Vt[0];){let{part:o,statement:i}=Vt[0];try{let s=await ne(`/db/\
 subscribe?level=${e.level}`,{method:"POST",headers:{"content-type":"application/json"},body:ut([i]),signal:n});for await(let a of Sn(s)){let{error:l}=JSON.parse(
-a);if(l)throw new J(200,l);let c=Es(o,i,e.level);if(await Rs(c,e,n),n.aborted)return;Vt=[c],Jt()}}catch(s){if(n.aborted)return;if(s instanceof J&&s.status!==503)
+a);if(l)throw new Y(200,l);let c=Es(o,i,e.level);if(await Rs(c,e,n),n.aborted)return;Vt=[c],Jt()}}catch(s){if(n.aborted)return;if(s instanceof Y&&s.status!==503)
 return ce.value={text:`Could not watch this query: ${s.message}`},Un()}await new Promise(s=>setTimeout(s,Cs))}}async function Ms(e){Un(),he.value?.abort();let t=new AbortController;
 he.value=t,ce.value=null;try{await e(t.signal)}finally{he.value===t&&(he.value=null)}}function As(e,t){let n=e.map(({part:o,statement:i})=>Es(o,i,t.level));return Vt=
 n,Jt(),Ms(async o=>{if(F.value||il(n))return ll(n,t,o);if(n.some(i=>!xe(i.part)))return Ls(n,t,Qe(),o);for(let i of n)o.aborted?Gt([i],null,o):await Rs(i,t,o)})}
@@ -409,7 +409,7 @@ t.length===0&&r("p",{class:"hint",children:"This statement does not search or sc
 ble. An index on the columns in the WHERE clause may avoid this."})]})}function ml({result:e,settings:t}){let{columns:n,rows:o,state:i}=e,s=xe(e.part)?`/db/quer\
 y${Qt(t)}`:"/db/request",a={type:"application/json",body:ut(In(e.part)?[pt(),e.statement]:[e.statement])},l=c=>()=>W(ws(c,n,o),`${N(o.length,"row")} copied.`);return r(
 "div",{class:"foot",children:[r("span",{role:"status",children:[i==="running"&&"Running\u2026 ",n.length>0&&`${i==="truncated"?"First ":""}${N(e.count,"row")} i\
-n `,xt(e.seconds)]}),r("span",{children:i==="failed"?"":Ds(e,P.value,Y.value)}),i==="truncated"&&r("span",{children:"Result truncated. Use Download to get all r\
+n `,xt(e.seconds)]}),r("span",{children:i==="failed"?"":Ds(e,P.value,X.value)}),i==="truncated"&&r("span",{children:"Result truncated. Use Download to get all r\
 ows."}),r("span",{class:"grow"}),n.length>0&&i!=="running"&&r(S,{children:[r(Be,{label:"Copy these rows",actions:()=>[{name:"Copy as CSV",run:l("csv")},{name:"C\
 opy as JSON",run:l("json")},{name:"Copy as Markdown",run:l("markdown")}],children:"Copy\u2026"}),r(Be,{label:"Download all rows",actions:()=>[{name:"Download CS\
 V",run:()=>{Cr("csv",e)}},{name:"Download JSON",run:()=>{Cr("json",e)}}],children:"Download\u2026"})]}),r("button",{onClick:()=>W(xn(s,a),"Copied as a curl comm\
@@ -432,7 +432,7 @@ Fn()),"Mod-Shift-Enter":()=>Et(Ae(ge.value)),ArrowUp:gl}}),Xt.value=0,o(),ue.foc
 ue=null}},[]);let o=()=>ue?.setSchema(Object.fromEntries((H.value?.tables??[]).map(i=>[i.name,i.columns.map(({name:s,type:a})=>({label:s,detail:a}))])));return M(
 o,[H.value]),r("div",{class:"editor",ref:e,children:t})}function vl(){let e=H.value?.tables??[],t=new Set(Ae(ge.value).flatMap(o=>[...o.words])),n=e.filter(o=>t.
 has(o.name.toLowerCase()));return e.length===0?r("p",{class:"soft delayed",children:H.value?"No tables yet.":"Loading\u2026"}):r(S,{children:(n.length?n:e).map(
-o=>r(S,{children:[r("h2",{children:r("a",{href:`#data/${encodeURIComponent(o.name)}`,children:r(ee,{name:o.name})})}),n.length>0&&r("ul",{children:o.columns.map(
+o=>r(S,{children:[r("h2",{children:r("a",{href:`#data/${encodeURIComponent(o.name)}`,children:r(J,{name:o.name})})}),n.length>0&&r("ul",{children:o.columns.map(
 i=>r("li",{children:[i.name,r("span",{children:[i.type,i.key>0&&", key"]})]}))})]}))})}function _l(){if(Xe.value.length===0)return r("p",{class:"soft",children:"\
 Queries that you run appear here. The history is stored in this browser."});let e=()=>{Xe.value=[],Hn("query.history",[])};return r(S,{children:[r("ul",{class:"\
 history",children:Xe.value.map(t=>r("li",{children:r("button",{title:t,onClick:()=>{ue?.setText(t),ue?.focus()},children:t.replace(/\s+/g," ").slice(0,80)})}))}),
@@ -485,8 +485,8 @@ count,"statement"),".",s.evictions>0&&" Statements with a low total time were re
 Rl,{}):r(Rn,{title:Hs,permission:"leader-ops"})}var Ll=5e3,Ws=x(null);async function Ir(){try{Ws.value=(await ne("/version")).headers.get("x-quorlite-cluster-name")}catch{setTimeout(Ir,Ll)}}function Ks(){return r(
 "span",{class:"cluster-name",children:Ws.value??"Quorlite"})}var Ur=1e3,js=["zero","one","two","three","four"],Pl=e=>e.voter||e.catching_up===!0;function Wn(e){let t={h:3600,m:60,s:1,ms:.001,\u00B5s:1e-6,ns:1e-9};return[...e.
 matchAll(/([\d.]+)(ms|µs|ns|h|m|s)/g)].reduce((n,[,o,i])=>n+Number(o)*(t[i??""]??0),0)}var Nl={send_database:"Transfer to",receive_database:"Transfer from",backup:"\
-Backup",dump:"SQL dump",restore:"Restore"};function Vs(e){let t=[Nl[e.kind]??e.kind,e.peer].filter(Boolean).join(" "),n=e.total_bytes?`${X(e.done_bytes)} of ${X(
-e.total_bytes)}`:e.done_bytes>0&&X(e.done_bytes),o=e.seconds_left&&`about ${V(e.seconds_left)} left`;return`${t}: ${[e.phase,n,o].filter(Boolean).join(", ")}.`}
+Backup",dump:"SQL dump",restore:"Restore"};function Vs(e){let t=[Nl[e.kind]??e.kind,e.peer].filter(Boolean).join(" "),n=e.total_bytes?`${Z(e.done_bytes)} of ${Z(
+e.total_bytes)}`:e.done_bytes>0&&Z(e.done_bytes),o=e.seconds_left&&`about ${V(e.seconds_left)} left`;return`${t}: ${[e.phase,n,o].filter(Boolean).join(", ")}.`}
 function Gs(e){return Al(e)??Dl(e)??Ml(e)??Il(e)}function Ml({problems:e,members:t}){let n=Br(e);return!n||t.every(o=>o.reachable)?n:{...n,faultTolerance:ql(t)}}
 function Al({offlineSince:e,localId:t}){if(e===null)return;let n=`The connection was lost at ${lt(e)}. Showing the last known state, and retrying every 2 s.`;return{
 level:"critical",title:`The console cannot reach ${t||"the node"}.`,text:n,showOtherConsoles:!0}}function Dl({isStatusDenied:e}){return e?{level:"",title:"You c\
@@ -501,12 +501,12 @@ i} more ${i===1?"failure":"failures"}.`}function Il(e){let{members:t,leader:n}=e
 l=>l.catching_up||(e.lagOf(l)??0)>Ur).map(l=>{let c=e.catchUpSeconds(l.id);return`${l.id} is catching up${c?`, about ${V(c)} left`:""}.`});return o.length<=1?{level:"",
 title:`${n} is the only voter: there is no fault tolerance.`,text:["Add two more nodes to tolerate one failure.",...s].join(" ")}:{level:"",title:`${n} is the l\
 eader, and ${o.length===2?"both":`all ${o.length}`} voters are up.`,text:[zs(t),...s].join(" ")}}var Qs="application/json";function en(e,t){let{method:n,path:o,type:i,body:s}=e.request,a=async()=>{await ne(o,{method:n,headers:i?{"content-type":i}:{},body:s}),
-Z(t),await Vo()};z.value={...e,run:a}}function Js({id:e}){en({title:`Make ${e} the leader?`,lines:[`Writes pause for about a second, until ${e} takes over. No w\
-rites are lost.`,"Reads at level none are not affected."],request:{method:"POST",path:"/leader?wait",type:Qs,body:JSON.stringify({id:e})},confirmLabel:"Transfer\
- leadership",kind:"main",permission:"leader-ops"},`${e} is now the leader.`)}function Ul(e){if(!e.voter)return"This node is a read replica, so the quorum is not\
- affected.";let t=U.value.filter(a=>a.voter&&a.id!==e.id),n=t.filter(a=>a.reachable).length,o=Math.floor(t.length/2)+1;if(t.length===0)return"This node is the o\
-nly voter. The cluster would no longer accept writes.";if(n<o)return`Only ${n} of the ${t.length} remaining voters are up. The cluster would lose its quorum and\
- no longer accept writes.`;if(t.length===1)return"1 voter will remain. If it fails, the cluster is unavailable.";let i=n-o,s=`${t.length} voters will remain`;return i===
+ee(t),await Vo()};z.value={...e,run:a}}function Js({id:e}){en({title:`Make ${e} the leader?`,lines:[`Writes pause for about a second, until ${e} takes over. No \
+writes are lost.`,"Reads at level none are not affected."],request:{method:"POST",path:"/leader?wait",type:Qs,body:JSON.stringify({id:e})},confirmLabel:"Transfe\
+r leadership",kind:"main",permission:"leader-ops"},`${e} is now the leader.`)}function Ul(e){if(!e.voter)return"This node is a read replica, so the quorum is no\
+t affected.";let t=U.value.filter(a=>a.voter&&a.id!==e.id),n=t.filter(a=>a.reachable).length,o=Math.floor(t.length/2)+1;if(t.length===0)return"This node is the \
+only voter. The cluster would no longer accept writes.";if(n<o)return`Only ${n} of the ${t.length} remaining voters are up. The cluster would lose its quorum an\
+d no longer accept writes.`;if(t.length===1)return"1 voter will remain. If it fails, the cluster is unavailable.";let i=n-o,s=`${t.length} voters will remain`;return i===
 0?`${s}, and ${t.length===2?"both":"all reachable voters"} must stay up to accept writes.`:`${s}, and ${i} of them can fail without losing the quorum.`}function Ys(e){
 let{id:t}=e;en({title:`Remove ${t} from the cluster?`,lines:[Ul(e),`${t} will have to join again to return to the cluster.`],request:{method:"DELETE",path:"/rem\
 ove",type:Qs,body:JSON.stringify({id:t})},confirmLabel:`Remove ${t}`,kind:"danger",permission:"remove"},`Removed ${t}.`)}function Kn(){en({title:"Check all repl\
@@ -515,7 +515,7 @@ ters differ, you choose which of them to resync."],request:{method:"POST",path:"
 Consistency check started.")}function jn(){en({title:`Compact the log on ${P.value}?`,lines:[`${P.value} truncates its log up to index ${C(Ht.value)}, but keeps\
  some trailing entries for slow followers.`,"A follower that is further behind has to download the whole database.","This does not create a backup. Nodes also c\
 ompact their logs automatically."],request:{method:"POST",path:"/snapshot"},confirmLabel:"Compact log",kind:"main",permission:"snapshot"},`Compacted the log on ${P.
-value}.`)}function Xs(){en({title:`Resync ${P.value}?`,lines:[`${P.value} stops serving requests until it has downloaded the database from ${Y.value}.`,"Use thi\
+value}.`)}function Xs(){en({title:`Resync ${P.value}?`,lines:[`${P.value} stops serving requests until it has downloaded the database from ${X.value}.`,"Use thi\
 s if you know that this node's data is corrupt or has diverged.","Even if it is intact, the backups that it has taken as the leader become suspect, so an undo c\
 annot use them."],request:{method:"POST",path:"/quorlite/resync"},confirmLabel:"Resync",kind:"danger",permission:"load"},`${P.value} is resyncing.`)}var Bl=5.2,Hr=10,tn=e=>`calc((100% - 7px) * ${Math.max(0,1-Math.log10(Math.max(1,e/Hr))/Bl).toFixed(4)})`,ke=(e,t="")=>`${e.api_addr??""}/console/${t}`,Hl=e=>(e.
 api_addr??"").replace(/^https?:\/\//,"");function Fl(e){return e.reachable?ze(e)?"stopped":e.leader?"leader":e.voter||e.catching_up?"":"replica":"unreachable"}function Wl({
@@ -523,9 +523,9 @@ member:e,lag:t}){let n=Fl(e);return r("div",{class:"track",role:"cell",children:
 t??0)}}),r("i",{class:`dot ${n} ${t===void 0?"unknown":""}`,style:{left:tn(t??0)}})]})}function Kl({member:e}){return e.reachable?ze(e)?r("span",{class:"state",
 children:ze(e)}):e.leader?r(S,{children:"leader"}):e.id===P.value&&A.value?.store.raft?.state==="Candidate"?r(S,{children:"candidate"}):r(S,{children:e.catching_up?
 "joining as voter":e.voter?"voter":"read replica"}):r("span",{class:"state",children:"unreachable"})}function jl(e){let t=e.reachable&&e.id!==P.value?[{name:"Op\
-en console",href:ke(e)}]:[],n=e.voter&&e.reachable&&!ze(e)&&!e.leader&&Y.value&&k("leader-ops");return[...t,...n?[{name:"Make leader\u2026",run:()=>Js(e)}]:[],...e.
-id===P.value&&Y.value&&k("snapshot")?[{name:"Compact log\u2026",run:jn}]:[],...e.id===P.value&&!e.leader&&k("load")?[{name:"Resync\u2026",red:!0,run:Xs}]:[],...k(
-"remove")&&Y.value?[{name:"Remove\u2026",red:!0,run:()=>Ys(e)}]:[]]}function Vl({member:e,gridRow:t}){let n=Ft(e),o=(n??0)>Ur,i=n!==void 0&&e.reachable&&!ze(e)&&
+en console",href:ke(e)}]:[],n=e.voter&&e.reachable&&!ze(e)&&!e.leader&&X.value&&k("leader-ops");return[...t,...n?[{name:"Make leader\u2026",run:()=>Js(e)}]:[],...e.
+id===P.value&&X.value&&k("snapshot")?[{name:"Compact log\u2026",run:jn}]:[],...e.id===P.value&&!e.leader&&k("load")?[{name:"Resync\u2026",red:!0,run:Xs}]:[],...k(
+"remove")&&X.value?[{name:"Remove\u2026",red:!0,run:()=>Ys(e)}]:[]]}function Vl({member:e,gridRow:t}){let n=Ft(e),o=(n??0)>Ur,i=n!==void 0&&e.reachable&&!ze(e)&&
 !D.value,s=o?Cn(e.id):void 0,a=e.reachable?ze(e)?"warn":"":"critical",l=D.value?[]:jl(e);return r("div",{class:`node ${a} ${(n??0)>Hr?"":"caught-up"}`,role:"row",
 style:{gridRow:t},children:[r("b",{class:"name",role:"cell",children:[e.id,e.id===P.value&&r("span",{class:"faint",children:" this node"})]}),r("span",{role:"ce\
 ll",class:`role ${e.leader?"leader":""}`,children:r(Kl,{member:e})}),r("span",{class:"address",role:"cell",children:e.api_addr?r("a",{href:ke(e),children:Hl(e)}):
@@ -556,15 +556,15 @@ y1:ei,y2:d}),r("text",{class:"time",x:"0",y:f-4,children:"15 min ago"}),r("text"
 de",{class:"inline",children:e}),/^quorlited? /.test(e)&&r("button",{class:"copy","aria-label":`Copy ${e}`,onClick:()=>W(e),children:"Copy"})]})}function ti(e,t){let n=a=>{let l=Date.parse(String(a));return l>0?`${V((Date.parse(e.node.current_time)-l)/1e3)} ago`:""},o=e.auto_backups;if(!o){if(t==="replic\
 a")return"See a voter's console for the last backup";let a=n(e.last_backup_time);return a?`Last backup downloaded ${a}`:"No backup: automatic backups are not co\
 nfigured"}let i=n(o.last_upload_time),s=n(o.archive?.recoverable_until);return s?`${i?`Last backup ${i}`:"Initial backup stored"}, log archived ${s}`:i?`Last ba\
-ckup ${i}`:"No backup yet"}function Vn(e=je.value){return Gs({localId:P.value,leader:Y.value,members:U.value,offlineSince:D.value,isStatusDenied:Re.value,problems:e,lagOf:Ft,catchUpSeconds:Cn})}
+ckup ${i}`:"No backup yet"}function Vn(e=je.value){return Gs({localId:P.value,leader:X.value,members:U.value,offlineSince:D.value,isStatusDenied:Re.value,problems:e,lagOf:Ft,catchUpSeconds:Cn})}
 function Kr(){let e=U.value.filter(t=>t.id!==P.value&&t.reachable&&t.api_addr);return e.length===0?null:r(S,{children:[" ","Try another node's console:"," ",e.map(
 (t,n)=>r(S,{children:[n>0&&", ",r("a",{href:ke(t,location.hash),children:t.id})]})),"."]})}function jr({health:e}){return e.otherProblems?.map(({level:t,title:n,
 text:o})=>r("p",{children:[r("b",{class:t,children:n})," ",r(gt,{text:o})]}))}function Xl(){if(!A.value)return null;let{disk:e}=A.value.store;return r("p",{"ari\
-a-live":"off",children:[ti(A.value,Ge.value?"replica":"voter"),e&&` \xB7 ${X(e.free)} of disk space free on ${P.value}`]})}function Zl(){let e=Vn(),t=A.value?.store.
+a-live":"off",children:[ti(A.value,Ge.value?"replica":"voter"),e&&` \xB7 ${Z(e.free)} of disk space free on ${P.value}`]})}function Zl(){let e=Vn(),t=A.value?.store.
 open&&!D.value,n=`quorlited -node-id n2 -join ${A.value?.store.addr} data2`,o=U.value.length===1&&!e.level;return r("div",{class:`headline ${e.level} ${A.value?
 "":"delayed"}`,children:[r("div",{role:"status",children:[r("h1",{children:e.title}),r("p",{children:[r(gt,{text:e.text}),e.showOtherConsoles&&r(Kr,{})]}),e.faultTolerance&&
 r("p",{children:e.faultTolerance}),r(jr,{health:e}),t&&r(Xl,{}),t&&A.value?.store.jobs?.map(i=>r("p",{children:Vs(i)})),o&&r("p",{class:"command",children:[r("c\
-ode",{children:n}),r("button",{onClick:()=>W(n),children:"Copy"})]})]}),t&&Y.value&&k("snapshot")&&r("div",{class:"actions",children:r("button",{class:"plain",onClick:Kn,
+ode",{children:n}),r("button",{onClick:()=>W(n),children:"Copy"})]})]}),t&&X.value&&k("snapshot")&&r("div",{class:"actions",children:r("button",{class:"plain",onClick:Kn,
 children:"Check consistency\u2026"})})]})}var Wr=e=>e<10?e.toFixed(1):C(e);function ni(e){let[t,n]=e>=1e9?["GB",1e9]:["MB",1e6];return{unit:t,format:o=>(o/n).toFixed(
 e/n<100?t==="GB"?2:1:0)}}function ec(){let e=st.value,t=c=>e.map(c),n=(...c)=>Math.max(0,...e.flatMap(p=>c.map(u=>u(p))).filter(p=>p>0)),o=[...new Set(e.flatMap(
 c=>Object.keys(c.lag)))].sort(),i=ni(n(c=>c.database,c=>c.log)),s=ni(n(c=>c.memory)),a=U.value.find(c=>c.leader),l=Ve.value?null:a?r(S,{children:["Measured on ",
@@ -591,18 +591,18 @@ running)}${n}`:e?.error?` \xB7 consistency check incomplete: ${e.error}${n}`:e?.
 value,t=e?.store.raft;return r("section",{class:`page cluster ${D.value?"stale":""}`,children:[r(Zl,{}),e?.store.open&&r(S,{children:[r(Zs,{}),r("div",{class:"p\
 art",children:[r("h2",{children:P.value}),r("span",{class:"soft",children:["up ",V(Wn(e.node.uptime))," \xB7 HTTP ",e.cluster?.api_addr," \xB7 Raft"," ",e.store.
 addr," \xB7 term ",t?.term,oc()]})]}),r(ec,{}),r(tc,{}),r(rc,{})]})]})}var bt=class extends Error{constructor(n,o){super(n);this.isOutcomeUnknown=o}isOutcomeUnknown};async function Ze(e,t,n){let o={};try{for await(let i of Sn(await ne(
-e,t))){if(o=JSON.parse(i),!o.progress)continue;let{stage:s,bytes:a,total_bytes:l,index:c}=o.progress,p=l?` of ${X(l)}`:"";n(`Progress: ${s}${a?`, ${X(a)}${p}`:c?
+e,t))){if(o=JSON.parse(i),!o.progress)continue;let{stage:s,bytes:a,total_bytes:l,index:c}=o.progress,p=l?` of ${Z(l)}`:"";n(`Progress: ${s}${a?`, ${Z(a)}${p}`:c?
 `, entry ${C(c)}`:""}\u2026`)}}catch(i){if(![$e,TypeError,SyntaxError].some(s=>i instanceof s))throw i}if(o.result)return o.result;throw new bt(o.error??"The co\
 nnection to the node was lost.",!o.error||o.code==="outcome_unknown")}var Gn="/quorlite/backups",nn=e=>se(Date.parse(e));function sc({is_valid:e,problem:t,restore_point:n}){return e?n?`The restore drill passed: the state at ${nn(n.
 time)} can be restored.`:"The restore drill passed.":`The restore drill failed: ${t}.`}function ic({ranges:e,gaps:t}){let n=e[0],o=e.at(-1);if(!n||!o)return"";let i=t.
 length>0?`, except for ${N(t.length,"gap")}`:"";return`Restorable from ${nn(n.from)} to ${nn(o.until)}${i}.`}function ac({history:e}){let{id:t,state:n,is_own:o,
-is_foreign:i,bytes:s,last_write:a}=e,l=[o&&"this cluster",i&&"files without a manifest",n==="retired"&&"retired",a&&`last write at ${nn(a)}`,X(s)];return r(S,{children:[
+is_foreign:i,bytes:s,last_write:a}=e,l=[o&&"this cluster",i&&"files without a manifest",n==="retired"&&"retired",a&&`last write at ${nn(a)}`,Z(s)];return r(S,{children:[
 "History ",r("code",{children:t})," (",l.filter(Boolean).join(", "),")."," "]})}function lc({listing:e,showsNames:t,isBusy:n,verify:o}){let i=e.histories.length>
 1;return r("div",{class:"scroll",tabIndex:0,role:"group","aria-label":"Automatic backups, newest first",children:r("table",{children:[r("thead",{children:r("tr",
 {children:[r("th",{children:"Time"}),t&&r("th",{children:"Name"}),i&&r("th",{children:"History"}),r("th",{children:"Kind"}),r("th",{class:"num",children:"Size"}),
 r("td",{})]})}),r("tbody",{children:e.backups.toReversed().map(s=>r("tr",{children:[r("td",{children:r("code",{title:nn(s.time),children:s.label})}),t&&r("td",{
 class:"long",children:r("code",{children:s.name})}),i&&r("td",{class:"long",children:r("code",{children:s.history})}),r("td",{children:[s.kind,s.is_missing&&r("\
-span",{class:"warning",children:", missing"}),s.is_suspect&&r("span",{class:"warning",children:", suspect"})]}),r("td",{class:"num",children:X(s.bytes)}),r("td",
+span",{class:"warning",children:", missing"}),s.is_suspect&&r("span",{class:"warning",children:", suspect"})]}),r("td",{class:"num",children:Z(s.bytes)}),r("td",
 {class:"num",children:r("button",{disabled:n,"aria-label":`Verify backup ${s.label}`,onClick:()=>o(s),children:"Verify"})})]},s.name))})]})})}function ii({listing:e,
 setListing:t}){let[n,o]=_(!1),[i,s]=_(""),[a,l]=_(null),c=q(null),p=h=>l({status:"running",text:h}),u=async()=>{try{t(await oe(Gn)),s("")}catch(h){s(h.message)}};
 M(()=>(k("backup")&&u(),()=>c.current?.abort()),[]);let f=async()=>{p("Taking a backup\u2026");try{let{index:h}=await Ze(Gn,{method:"POST"},p);k("backup")&&await u(),
@@ -661,8 +661,8 @@ current&&p(),a.current=!1,()=>s.current?.abort()),[l]);let c=h=>{a.current=!0,n(
 v=b=>h.aborted||i(b);v({progress:"Reconstructing the database\u2026"});try{v({plan:await mi("GET",l,b=>v({progress:b}),h)})}catch(b){v({error:b.message})}},u=h=>{
 let v=h.tables.map(w=>w.name).join(", "),b=pi(h.restore_point.at,t);z.value={title:`Restore ${v}?`,lines:[`This restores the state ${e.description}. All later c\
 hanges to ${v} are lost.`,"The restore is atomic. It runs no cascade and no trigger, so other tables are not affected."],request:{method:"POST",path:b},confirmLabel:"\
-Restore",kind:"danger",permission:"load",run:async()=>{try{i({plan:await mi("POST",b,w=>i({plan:h,progress:w})),isRestored:!0})}catch(w){throw i({plan:h}),w}Z(`\
-Restored ${v} to the state ${e.description}.`),await le()}}},{progress:f,error:m,plan:d,isRestored:g}=o;return r("section",{class:"restore-point","aria-label":"\
+Restore",kind:"danger",permission:"load",run:async()=>{try{i({plan:await mi("POST",b,w=>i({plan:h,progress:w})),isRestored:!0})}catch(w){throw i({plan:h}),w}ee(
+`Restored ${v} to the state ${e.description}.`),await le()}}},{progress:f,error:m,plan:d,isRestored:g}=o;return r("section",{class:"restore-point","aria-label":"\
 Restore point",children:[r("h3",{children:["The database ",e.description]}),r("p",{children:[r("a",{class:"button",href:me(`/db/backup?at=${encodeURIComponent(e.
 at)}`),download:"before.sqlite3",children:"Download database"}),r("span",{class:"soft",children:"or restore tables:"}),r("input",{"aria-label":"Tables",list:"pa\
 st-tables",placeholder:"customers, orders",size:40,value:t,onInput:h=>n(h.currentTarget.value)}),r("datalist",{id:"past-tables",children:(H.value?.tables??[]).filter(
@@ -717,7 +717,7 @@ o.currentTarget.checked?[...e,n]:e.filter(i=>i!==n))})," ",n]}))]})}function wc(
 []),a=d=>({checked:n[d],onChange:g=>o({...n,[d]:g})}),l=(it.value?.get("quorlite_database_bytes")??0)+(it.value?.get("quorlite_wal_bytes")??0),c=[n.vacuum?"vacu\
 um":n.deleteMode&&"fmt=delete"],p=["fmt=sql",i.length>0&&`tables=${i.map(encodeURIComponent).join()}`],u=[...e==="sql"?p:c,n.gzip&&"compress",n.local&&"noleader"].
 filter(Boolean),f=`backup.${e}${n.gzip?".gz":""}`,m=`/db/backup${u.length?`?${u.join("&")}`:""}`;return r("section",{children:[r("h2",{children:"Download"}),r(Rt,
-{group:"format",label:"SQLite file",description:l?`${X(l)} on disk`:"",checked:e==="sqlite3",onChange:()=>t("sqlite3")}),r(Rt,{group:"format",label:"SQL text",description:i.
+{group:"format",label:"SQLite file",description:l?`${Z(l)} on disk`:"",checked:e==="sqlite3",onChange:()=>t("sqlite3")}),r(Rt,{group:"format",label:"SQL text",description:i.
 length>0?`only ${N(i.length,"table")}`:"all tables",checked:e==="sql",onChange:()=>t("sql")}),r("details",{children:[r("summary",{children:"More options"}),e===
 "sql"?r(yc,{tables:i,setTables:s}):r(S,{children:[r(Rt,{label:"Vacuum",description:"smaller; needs disk space for a second copy on the node",...a("vacuum")}),r(
 Rt,{label:"DELETE journal mode",description:"can be opened from a read-only directory",...a("deleteMode"),checked:n.deleteMode||n.vacuum,disabled:n.vacuum})]}),
@@ -725,10 +725,10 @@ r(Rt,{label:"gzip",description:"decompress the file before you restore it",...a(
 missing the latest writes",...a("local")})]}),r("p",{children:r("a",{class:"button",href:me(m),download:f,children:"Download"})})]})}function Sc({upload:e,cancel:t}){
 let{file:n,kind:o,startedAt:i,progress:s}=e,a=(Date.now()-i)/1e3,l=s.sent>0?a*(s.total-s.sent)/s.sent:0;return r("div",{class:"upload",role:"status",children:[r(
 "p",{children:[r("b",{children:n.name})," ",r("span",{class:"soft",children:o})]}),r("progress",{max:s.total||1,value:s.sent,"aria-label":"Upload progress"}),r(
-"p",{class:"num soft",children:[s.isSent?`Uploaded ${X(s.total)}. Validating\u2026`:`${X(s.sent)} of ${X(s.total)}, about ${V(l)} left`,!s.isSent&&r("button",{onClick:t,
+"p",{class:"num soft",children:[s.isSent?`Uploaded ${Z(s.total)}. Validating\u2026`:`${Z(s.sent)} of ${Z(s.total)}, about ${V(l)} left`,!s.isSent&&r("button",{onClick:t,
 children:"Cancel"})]})]})}function xc(){let[e,t]=_(null),[n,o]=_(""),[i,s]=_(!1),a=q(null),l=q(null),c=U.value.length,p=async(m,d)=>{let g=Date.now();l.current=
-new AbortController;let h=v=>t({file:m,kind:d,startedAt:g,progress:v});h({sent:0,total:m.size,isSent:!1});try{await gi(m,d,Vr(d,c),h,l.current.signal),Z(d==="SQ\
-L text"?`Executed ${m.name}.`:`Restored the database from ${m.name}.`),location.hash="data"}catch(v){o(v.message)}t(null)},u=async m=>{if(o(""),!!m)try{let d=await hi(
+new AbortController;let h=v=>t({file:m,kind:d,startedAt:g,progress:v});h({sent:0,total:m.size,isSent:!1});try{await gi(m,d,Vr(d,c),h,l.current.signal),ee(d==="S\
+QL text"?`Executed ${m.name}.`:`Restored the database from ${m.name}.`),location.hash="data"}catch(v){o(v.message)}t(null)},u=async m=>{if(o(""),!!m)try{let d=await hi(
 m),g=c===1?"this node":c?`all ${c} nodes`:"all nodes";z.value={title:d==="SQL text"?`Run ${m.name}?`:`Replace the database with ${m.name}?`,lines:[d==="SQL text"?
 `The script runs atomically on ${g}. The tables that it creates must not exist yet.`:`All current data will be overwritten on ${g}.`,...d==="SQLite file"?["If t\
 here is a -wal or -journal file next to this file, upload a copy made with the .backup command of sqlite3 instead."]:[],r(S,{children:[r("a",{href:me("/db/backu\
@@ -773,19 +773,19 @@ n.table),children:[r("path",{d:`M${s} ${l}V${c}H${a}V${p}`}),r("circle",{cx:t?s:
 on})]})}function Ec({table:e}){let t=e.foreignKeys.map(c=>({table:c.table,on:c.from.join(", ")})),n=c=>c.table.toLowerCase()===e.name.toLowerCase(),o=(H.value?.
 tables??[]).flatMap(c=>c===e?[]:c.foreignKeys.filter(n).map(p=>({table:c.name,on:p.from.join(", ")})));if(t.length+o.length===0)return r("p",{class:"soft first",
 children:"None."});if([e.name,...[...t,...o].flatMap(c=>[c.table,c.on])].some(c=>c.length>Tc)||t.length>xi||o.length>xi)return r("ul",{class:"columns two",children:[
-t.map(c=>r("li",{children:[r("b",{children:r(ee,{name:c.on})}),r("span",{children:["\u2192 ",r("a",{href:Ee(c.table),children:c.table})]})]})),o.map(c=>r("li",{
-children:[r("b",{children:r("a",{href:Ee(c.table),children:r(ee,{name:c.table})})}),r("span",{children:[c.on," \u2192 this table"]})]}))]});let[a,l]=[t.length?0:
-62,(o.length?168:98)-(t.length?0:62)];return r("svg",{class:"relations",viewBox:`0 ${a} 288 ${l}`,role:"group","aria-label":`Tables related to ${e.name}`,children:[
-t.map((c,p)=>r(ki,{slot:p,isAbove:!0,related:c,isCentered:t.length===1})),o.map((c,p)=>r(ki,{slot:p,isAbove:!1,related:c,isCentered:o.length===1})),r("g",{class:"\
-here",children:[r("rect",{x:"92.5",y:"70.5",width:Jn,height:"26",rx:"3"}),r("text",{x:"144",y:"88","text-anchor":"middle",children:e.name})]})]})}function Ti({table:e}){
-let[t,n]=_(!1),o=s=>{let a=e.columns.find(u=>u.name===s),l=e.foreignKeys.find(u=>u.from.includes(s)),c=e.indexes.some(u=>u.unique&&!u.isExplicit&&u.columns.length===
-1&&u.columns[0]===s&&!a?.key);return[...[a?.key&&"primary key",a?.notNull&&!a.key&&"not null",c&&"unique",a?.generated&&"generated",a?.default&&`default ${a.default}`].
-filter(Boolean),l&&`\u2192 ${l.table}`].filter(Boolean).join(", ")},i=e.indexes.filter(s=>s.isExplicit);return r("aside",{class:"structure","aria-label":`Struct\
-ure of ${e.name}`,tabIndex:0,children:[r("h2",{children:"Foreign keys"}),r(Ec,{table:e}),r("h2",{children:"Columns"}),r("ul",{class:"columns",children:e.columns.
-map(s=>r("li",{children:[r("b",{children:r(ee,{name:s.name})}),r("span",{children:s.type}),r("span",{title:o(s.name),children:o(s.name)})]}))}),i.length>0&&r("h\
-2",{children:"Indexes"}),r("ul",{class:"columns two",children:i.map(s=>r("li",{children:[r("b",{children:r(ee,{name:s.name})}),r("span",{children:[s.columns.join(
-", "),s.unique&&", unique"]})]}))}),e.triggers.length>0&&r("h2",{children:"Triggers"}),r("ul",{class:"columns two",children:e.triggers.map(s=>r("li",{children:[
-r("b",{children:r(ee,{name:s.name})}),r("span",{title:s.sql,children:/\b(before|after|instead\s+of)\s+(insert|delete|update)(\s+of\s+[^\s,]+)?/i.exec(s.sql)?.[0].
+t.map(c=>r("li",{children:[r("b",{children:r(J,{name:c.on})}),r("span",{children:["\u2192"," ",r("a",{href:Ee(c.table),children:r(J,{name:c.table})})]})]})),o.map(
+c=>r("li",{children:[r("b",{children:r("a",{href:Ee(c.table),children:r(J,{name:c.table})})}),r("span",{children:[c.on," \u2192 this table"]})]}))]});let[a,l]=[
+t.length?0:62,(o.length?168:98)-(t.length?0:62)];return r("svg",{class:"relations",viewBox:`0 ${a} 288 ${l}`,role:"group","aria-label":`Tables related to ${e.name}`,
+children:[t.map((c,p)=>r(ki,{slot:p,isAbove:!0,related:c,isCentered:t.length===1})),o.map((c,p)=>r(ki,{slot:p,isAbove:!1,related:c,isCentered:o.length===1})),r(
+"g",{class:"here",children:[r("rect",{x:"92.5",y:"70.5",width:Jn,height:"26",rx:"3"}),r("text",{x:"144",y:"88","text-anchor":"middle",children:e.name})]})]})}function Ti({
+table:e}){let[t,n]=_(!1),o=s=>{let a=e.columns.find(u=>u.name===s),l=e.foreignKeys.find(u=>u.from.includes(s)),c=e.indexes.some(u=>u.unique&&!u.isExplicit&&u.columns.
+length===1&&u.columns[0]===s&&!a?.key);return[...[a?.key&&"primary key",a?.notNull&&!a.key&&"not null",c&&"unique",a?.generated&&"generated",a?.default&&`defaul\
+t ${a.default}`].filter(Boolean),l&&`\u2192 ${l.table}`].filter(Boolean).join(", ")},i=e.indexes.filter(s=>s.isExplicit);return r("aside",{class:"structure","ar\
+ia-label":`Structure of ${e.name}`,tabIndex:0,children:[r("h2",{children:"Foreign keys"}),r(Ec,{table:e}),r("h2",{children:"Columns"}),r("ul",{class:"columns",children:e.
+columns.map(s=>r("li",{children:[r("b",{children:r(J,{name:s.name})}),r("span",{children:s.type}),r("span",{title:o(s.name),children:o(s.name)})]}))}),i.length>
+0&&r("h2",{children:"Indexes"}),r("ul",{class:"columns two",children:i.map(s=>r("li",{children:[r("b",{children:r(J,{name:s.name})}),r("span",{children:[s.columns.
+join(", "),s.unique&&", unique"]})]}))}),e.triggers.length>0&&r("h2",{children:"Triggers"}),r("ul",{class:"columns two",children:e.triggers.map(s=>r("li",{children:[
+r("b",{children:r(J,{name:s.name})}),r("span",{title:s.sql,children:/\b(before|after|instead\s+of)\s+(insert|delete|update)(\s+of\s+[^\s,]+)?/i.exec(s.sql)?.[0].
 toLowerCase()??""})]}))}),r("p",{children:r("button",{class:"link","aria-expanded":t,onClick:()=>n(!t),children:["CREATE ",e.type==="view"?"VIEW":"TABLE"]})}),t&&
 r(S,{children:[r("pre",{class:"create",children:e.sql}),r("button",{class:"plain",onClick:()=>W(e.sql),children:"Copy"})]})]})}function Ci(e,t){let n=new Set,o=new Set,i=new Set([e.name]);for(let a of i)for(let l of t)for(let c of l.foreignKeys)c.table.toLowerCase()===a.toLowerCase()&&(c.
 onDelete==="CASCADE"?(n.add(l.name),i.add(l.name)):(c.onDelete==="SET NULL"||c.onDelete==="SET DEFAULT")&&o.add(l.name));let s=[];return n.size>0&&s.push(`delet\
@@ -794,20 +794,20 @@ es all related rows in ${ye([...n])}`),o.size>0&&s.push(`resets the references i
 columns.filter(p=>!p.generated),c=async()=>{let p=l.filter(d=>n[d.name]),u=[],f=p.map(d=>{let g=n[d.name]??"";return on(/char|clob|text/.test(d.type)?g:Tt(g),u)}),
 m=p.length?`(${p.map(d=>re(d.name)).join(", ")}) VALUES (${f.join(", ")})`:"DEFAULT VALUES";try{let d=await Ue("/db/execute",[{sql:`INSERT INTO ${re(e.name)} ${m}`,
 values:u}],()=>!0,{headers:{"idempotency-key":a.current}});d.code!=="outcome_unknown"&&(a.current=Qe());let g=d.error??d.results[0]?.error;if(g)throw new Error(
-g);Z(`1 row inserted at log index ${C(d.index)}.`),t(!0)}catch(d){s(d.message)}};return r(Me,{label:`Insert a row into ${e.name}`,class:"insert",onClose:()=>t(!1),
-children:[r("h2",{children:["Insert a row into ",r(ee,{name:e.name})]}),r("form",{onSubmit:p=>{p.preventDefault(),c()},children:[r("div",{class:"fields",children:l.
-map((p,u)=>r("label",{children:[r("code",{children:r(ee,{name:p.name})}),r("span",{class:"faint",children:p.type}),r("input",{autofocus:u===0,value:n[p.name]??"",
+g);ee(`1 row inserted at log index ${C(d.index)}.`),t(!0)}catch(d){s(d.message)}};return r(Me,{label:`Insert a row into ${e.name}`,class:"insert",onClose:()=>t(
+!1),children:[r("h2",{children:["Insert a row into ",r(J,{name:e.name})]}),r("form",{onSubmit:p=>{p.preventDefault(),c()},children:[r("div",{class:"fields",children:l.
+map((p,u)=>r("label",{children:[r("code",{children:r(J,{name:p.name})}),r("span",{class:"faint",children:p.type}),r("input",{autofocus:u===0,value:n[p.name]??"",
 placeholder:$c(p),autocomplete:"off",spellcheck:!1,onInput:f=>{o({...n,[p.name]:f.currentTarget.value}),a.current=Qe()}})]}))}),i&&r("p",{class:"error",role:"al\
 ert",children:i}),r("button",{type:"button",class:"plain",onClick:()=>t(!1),children:"Cancel"}),r("button",{class:"write",children:"Insert row"})]})]})}var Rc={rows:[],hasNewer:!1,hasOlder:!1},Lc=64*1024,Pc=(e,t,n,o)=>{let i=e.columns[t]?.type??"";return(/char|clob|text/.test(i)||i===""&&typeof o=="string")&&!(o instanceof
 Uint8Array)?n:Tt(n)};function $i(e,t,n){let o=`DROP ${e.toUpperCase()} ${re(t)}`,i=ut([pt(),{sql:o}]);z.value={title:`Drop ${e} ${t}?`,lines:[e==="table"?`The t\
 able and ${n?`its ${N(n,"row")}`:"all its rows"} will be deleted on every node.`:"No rows are deleted.",...e==="table"?Mn():[],"You can get it back only by rest\
 oring a backup."],request:{method:"POST",path:"/db/execute",type:"application/json",body:i},confirmLabel:`Drop ${e}`,kind:"danger",requiredText:e==="table"?t:void 0,
-permission:"execute",run:async()=>{let s=await Ue("/db/execute",[{sql:o}],()=>!0),a=s.error??s.results[0]?.error;if(a)throw new Error(a);Z(`Dropped ${t}.`),e!==
+permission:"execute",run:async()=>{let s=await Ue("/db/execute",[{sql:o}],()=>!0),a=s.error??s.results[0]?.error;if(a)throw new Error(a);ee(`Dropped ${t}.`),e!==
 "index"&&(location.hash="data"),await le()}}}function Nc({grid:e,editing:t,onDone:n}){let o=q(null),i=e.cellBox(t.row,t.column);if(pe(()=>o.current?.select(),[]),
 !i)return null;let s=a=>{a.stopPropagation(),a.key==="Escape"&&n(null),a.key==="Enter"&&!a.isComposing&&n(o.current?.value??"")};return r("input",{ref:o,class:"\
 cell-field mono","aria-label":"New value",style:{left:`${i.left}px`,top:`${i.top}px`,width:`${Math.max(120,i.width)}px`},defaultValue:t.text,spellcheck:!1,onKeyDown:s,
 onBlur:a=>n(a.currentTarget.value===t.text?null:a.currentTarget.value)})}function Mc({table:e,onSaved:t}){let[n,o]=_({busy:!1,error:""}),i=Qn(e),s=hn(async()=>{
-o({busy:!0,error:""});try{let f=await Si(Qn(e));o({busy:!1,error:""}),f.savedCount&&Z(`${N(f.savedCount,"row")} changed at log index ${C(f.index)}.`),t(f.conflicts)}catch(f){
+o({busy:!0,error:""});try{let f=await Si(Qn(e));o({busy:!1,error:""}),f.savedCount&&ee(`${N(f.savedCount,"row")} changed at log index ${C(f.index)}.`),t(f.conflicts)}catch(f){
 o({busy:!1,error:f.message})}},[e,t]);if(M(()=>{let f=m=>{(m.ctrlKey||m.metaKey)&&m.key==="Enter"&&Qn(e).length&&!document.querySelector("dialog[open]")&&s()};return addEventListener(
 "keydown",f),()=>removeEventListener("keydown",f)},[s]),i.length===0)return null;let a=i.reduce((f,m)=>f+m.changes.size,0),l=i.filter(f=>f.isDeleted).length,c=[
 a>0&&`${N(a,"cell")} changed`,l>0&&`${N(l,"row")} deleted`].filter(Boolean).join(", "),p=l>0&&dt.value?Ci(e,H.value?.tables??[]):"",u=at.value||D.value!==null;return r(
@@ -821,15 +821,15 @@ opy CREATE statement",run:()=>{W(e.sql)}},...a?e.indexes.filter(u=>u.isExplicit)
 [],...a?[{name:`Drop ${l}\u2026`,red:!0,run:()=>$i(l,e.name,s)}]:[]],p=()=>$t(`SELECT ${e.columns.map(u=>re(u.name)).join(", ")}
 FROM ${re(e.name)}${n?`
 WHERE ${n}`:""}
-LIMIT 100;`);return r("header",{children:[r("h1",{children:r(ee,{name:e.name})}),r("select",{class:"narrow","aria-label":"Table",value:e.name,onChange:u=>location.
+LIMIT 100;`);return r("header",{children:[r("h1",{children:r(J,{name:e.name})}),r("select",{class:"narrow","aria-label":"Table",value:e.name,onChange:u=>location.
 hash=Ee(u.currentTarget.value),children:H.value?.tables.map(u=>r("option",{children:u.name}))}),r("span",{class:"soft",children:typeof s=="number"?N(s,"row"):e.
 type==="table"?"":`${e.type}, read-only`}),r("span",{class:"grow"}),a&&e.type==="table"&&r(Nn,{}),a&&e.type==="table"&&r("button",{class:"plain",onClick:()=>i(!0),
 children:"Insert row"}),r("button",{class:"plain",onClick:p,children:"Query\u2026"}),r(Be,{label:`Actions for ${e.name}`,class:"icon",actions:()=>c,children:r(An,
 {})}),o&&r(Ei,{table:e,close:u=>{i(!1),u&&t()}})]})}function Ri({table:e,filter:t}){let[n,o]=_(null),[i,s]=_(null),[a,l]=_(1),[c,p]=_(""),[u,f]=_(null),[m,d]=_(
 null),[g,h]=_(0),v=q(null),b=k("execute")&&Lt(e).length>0,w=hn(async T=>{let $=at.value?"none":"weak";try{o(await vi(e,t,T,$)),p("")}catch(K){p(K.message)}},[e,
-t]);M(()=>{w(i)},[i,w]),M(()=>{t&&Pt(e,t,"1s").then(d)},[e,t]);let y=hn((T=[])=>{let $=T.map(K=>K.row.key.map(Se).join(", "));$.length&&Z(`Row ${$.join("; ")} w\
-as changed by another client and was not overwritten.`,"alert"),w(i),Pt(e,"","200ms").then(K=>Te.value={...Te.value,[e.name]:K})},[w,i,e]),R=T=>{let $=T==="olde\
-r"?n?.rows.at(-1):n?.rows[0];$&&(l(Math.max(1,T==="older"?a+(n?.rows.length??0):a-rn)),s({key:$.key,direction:T}))},{rows:O}=n??Rc,te=t?m:Te.value[e.name],E=Lt(
+t]);M(()=>{w(i)},[i,w]),M(()=>{t&&Pt(e,t,"1s").then(d)},[e,t]);let y=hn((T=[])=>{let $=T.map(K=>K.row.key.map(Se).join(", "));$.length&&ee(`Row ${$.join("; ")} \
+was changed by another client and was not overwritten.`,"alert"),w(i),Pt(e,"","200ms").then(K=>Te.value={...Te.value,[e.name]:K})},[w,i,e]),R=T=>{let $=T==="old\
+er"?n?.rows.at(-1):n?.rows[0];$&&(l(Math.max(1,T==="older"?a+(n?.rows.length??0):a-rn)),s({key:$.key,direction:T}))},{rows:O}=n??Rc,te=t?m:Te.value[e.name],E=Lt(
 e),B={columns:e.columns.map(T=>T.name),numbered:!1,label:`Rows of ${e.name}`,value:(T,$)=>{let K=O[T];return K?Yr(e,K,$):null},mark:(T,$)=>{let K=O[T]&&Nt(e,O[T]);
 return K?$<0?`changed ${K.isDeleted?"removed":""}`:K.changes.has($)?"edited":"":""},link:(T,$)=>{let K=e.columns[$]?.name??"",sn=e.foreignKeys.find(no=>no.from.
 length===1&&no.from[0]===K);return sn&&Ee(sn.table,`${sn.to[0]??"rowid"} = ${Pe(O[T]?.cells[$]??null)}`)},selected:h,open:(T,$)=>{let K=O[T]?.cells[$];!(!b||e.columns[$]?.
@@ -847,7 +847,7 @@ children:"Older \u203A"})]}),r(Mc,{table:e,onSaved:y})]})}var Dc="200ms";async f
 name]:await Pt(t,"",Dc)})}}function qc({table:e}){let t=Te.value[e.name];if(t===void 0)return null;if(t!==null)return r("span",{children:C(t)});let n=async()=>{
 Te.value={...Te.value,[e.name]:await Pt(e)}};return r("button",{class:"count","aria-label":`Count the rows of ${e.name}`,onClick:n,children:"?"})}function Ic({tables:e,
 selected:t}){let[n,o]=_(""),i=e.filter(c=>c.name.toLowerCase().includes(n.toLowerCase())),s=new Set([...Ce.value.values()].map(c=>c.table.name)),a=c=>r("li",{children:[
-r("a",{href:Ee(c.name),"aria-current":c===t?"true":void 0,class:s.has(c.name)?"edited":"",title:c.name,children:r(ee,{name:c.name})}),r(qc,{table:c})]}),l=i.filter(
+r("a",{href:Ee(c.name),"aria-current":c===t?"true":void 0,class:s.has(c.name)?"edited":"",title:c.name,children:r(J,{name:c.name})}),r(qc,{table:c})]}),l=i.filter(
 c=>c.type==="view");return r("nav",{class:"list","aria-label":"Tables",children:[r("input",{type:"search","data-search":!0,placeholder:"Find a table","aria-labe\
 l":"Find a table",value:n,onInput:c=>o(c.currentTarget.value),onKeyDown:c=>{c.key==="Enter"&&i[0]&&(location.hash=Ee(i[0].name))}}),r("ul",{children:i.filter(c=>c.
 type!=="view").map(a)}),l.length>0&&r("h2",{children:"Views"}),r("ul",{children:l.map(a)})]})}function Uc({table:e,filter:t}){let[n,o]=_(Yn.has(t));if(n)return r(
@@ -885,7 +885,7 @@ de.value=de.value==="palette"?"":"palette";return}if(Gc(t)||t.ctrlKey||t.metaKey
 "g"&&n)location.hash=n;else if(t.key==="?")de.value="shortcuts";else if(t.key==="/"){let o=document.querySelector("main [data-search]");o&&t.preventDefault(),o?.
 focus()}e=t.key})}var eo={cluster:si,query:Bs,data:Li,statements:Fs,events:Yo,backup:bi},Di=x(location.hash.slice(1));addEventListener("hashchange",()=>Di.value=location.hash.slice(
 1));function zc(){let[e="",...t]=Di.value.split("/"),n=Re.value&&k("query")?"data":"cluster";return{name:e in eo?e:n,rest:t.map(decodeURIComponent)}}function Qc(){
-let e=D.value?"unreachable":A.value&&!Y.value?"no leader":"",t=e||(Ve.value?"leader":Ge.value?"read replica":"follower"),n=()=>[...U.value.filter(o=>o.id!==P.value&&
+let e=D.value?"unreachable":A.value&&!X.value?"no leader":"",t=e||(Ve.value?"leader":Ge.value?"read replica":"follower"),n=()=>[...U.value.filter(o=>o.id!==P.value&&
 o.api_addr).map(o=>({name:`Open ${o.id}'s console`,href:ke(o,location.hash)})),{name:`Version ${A.value?.build.version.replace(/^v/,"")}`,href:me("/licenses")}];
 return P.value?r(Be,{label:`This console is served by ${P.value}, ${t}. Open another node's console`,class:`here ${e?"bad":Ve.value?"is-leader":""}`,actions:n,children:[
 r("b",{children:P.value})," ",r("i",{children:t})]}):null}function Jc(){let{user:e}=Ke.value;return e?r("span",{class:"user",title:`Signed in as ${e}`,children:[
@@ -899,5 +899,5 @@ l",d:"M8 1.8a6.2 6.2 0 0 1 0 12.4z"})]})})]})}function Xc({name:e}){let t=Vn(je.
 null:r("p",{class:"banner",role:"status",children:[r("b",{children:t.title})," ",r(gt,{text:t.text}),t.showOtherConsoles&&r(Kr,{})]})}function Zc(){let{name:e,rest:t}=zc(),
 n=eo[e];return r(S,{children:[r("a",{class:"skip",href:"#main",onClick:o=>{o.preventDefault(),document.querySelector("main")?.focus()},children:"Skip to content"}),
 r(Yc,{name:e}),r(Xc,{name:e}),r("main",{id:"main",tabIndex:-1,children:r(n,{rest:t})}),r("p",{class:"toast",role:kt.value?.role??"status",hidden:!kt.value,children:kt.
-value?.text}),r(ls,{}),r(Ni,{}),r(Mi,{}),r(ds,{})]})}Ie(()=>{let e=Vn(),t=e.level?e.title.replace(/\.$/,""):Y.value?`${Y.value} is the leader`:"";document.title=
+value?.text}),r(ls,{}),r(Ni,{}),r(Mi,{}),r(ds,{})]})}Ie(()=>{let e=Vn(),t=e.level?e.title.replace(/\.$/,""):X.value?`${X.value} is the leader`:"";document.title=
 t?`${t} \xB7 Quorlite`:"Quorlite"});Ai();Ir();Go();var to=document.createElement("div");to.id="app";document.body.append(to);go(r(Zc,{}),to);
