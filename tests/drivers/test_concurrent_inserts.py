@@ -3,13 +3,12 @@
 These are the drivers' own tests, which run only a few rounds unless `QUORLITE_INSERT_ROUNDS` is set.
 """
 
-import sys
-
 import pytest
 
 from harness.cluster import ROOT, output
 from harness.java import run_maven
 from harness.javascript import prepare_javascript_tests
+from harness.python_driver import PACKAGE, install_package
 from harness.tools import install_debian_packages
 
 pytestmark = pytest.mark.clients
@@ -37,7 +36,6 @@ def test_javascript():
     assert pattern in output("node", "--test", f"--test-name-pattern={pattern}", tests)
 
 
-def test_python(monkeypatch):
-    package = ROOT / "clients/python"
-    monkeypatch.setenv("PYTHONPATH", str(package / "src"))
-    output(sys.executable, "-m", "pytest", "tests/test_row_ids.py", "-k", "overlapping", cwd=package)
+def test_python(tmp_path):
+    python = install_package(tmp_path / "venv")
+    output(python, "-m", "pytest", "tests/test_row_ids.py", "-k", "overlapping", cwd=PACKAGE)

@@ -12,13 +12,12 @@ import sys
 
 import pytest
 
-from harness.cluster import ROOT, output
+from harness.cluster import ROOT
+from harness.python_driver import PACKAGE, PINS, install_package
 from harness.tools import install_conda_packages
 
 pytestmark = pytest.mark.python
 
-PACKAGE = ROOT / "clients/python"
-PINS = (PACKAGE / "tests/requirements.txt").read_text()
 NEWEST_DJANGO = "Django==6.1.4"
 
 
@@ -32,23 +31,13 @@ def find_python_312():
     return install_conda_packages("python3.12", ["python=3.12"]) / "python"
 
 
-def install_package(venv, interpreter, pins):
-    """Creates the environment `venv` with the package and the requirements `pins`, and returns its Python."""
-    uv = [sys.executable, "-m", "uv", "--system-certs"]
-    python, requirements = venv / "bin/python", venv / "requirements.txt"
-    output(*uv, "venv", "--seed", "--python", interpreter, venv)
-    requirements.write_text(pins)
-    output(*uv, "pip", "install", "--python", python, "--requirement", requirements, PACKAGE)
-    return python
-
-
 def run_in_package(quorlited, *args):
     subprocess.run(args, cwd=PACKAGE, env={**os.environ, "QUORLITED": str(quorlited)}, check=True)
 
 
 @pytest.mark.parametrize("suite", ["sqlalchemy", "django"])
 def test_suite(quorlited, tmp_path, suite):
-    python = install_package(tmp_path / "venv", sys.executable, PINS)
+    python = install_package(tmp_path / "venv")
     run_in_package(quorlited, python, "suites/compare.py", ROOT / "target/python/suites", suite)
 
 
