@@ -81,8 +81,17 @@ def backups(cluster):
     return cluster.leader().status("auto_backups") or {}
 
 
+def upload_counters(cluster):
+    return cluster.leader().request("GET", "/debug/vars?key=uploader").json()["uploader"]
+
+
+def count_skipped_uploads(cluster):
+    counters = upload_counters(cluster)
+    return counters["num_uploads_skipped"] + counters["num_uploads_skipped_id"]
+
+
 def wait_backed_up(cluster):
-    """Waits until the backup in the bucket covers every applied entry."""
+    """Waits until the backup in the bucket covers every applied entry, and has been copied to its configured name."""
 
     def is_current():
         status = backups(cluster)
@@ -90,6 +99,9 @@ def wait_backed_up(cluster):
         return applied is not None and int(status.get("last_index", 0)) >= applied
 
     wait_for(is_current, "the backup to catch up", UPLOAD_TIMEOUT_S)
+    # The status reports a backup before the copy. The leader's next check follows the copy, and finds nothing to do.
+    skipped = count_skipped_uploads(cluster)
+    wait_for(lambda: count_skipped_uploads(cluster) > skipped, "the backup to be copied", UPLOAD_TIMEOUT_S)
 
 
 def wait_archived(cluster):
@@ -119,12 +131,8 @@ def restart_all(cluster):
     for node in cluster.nodes:
         assert node.terminate() == 0, f"{node.name} did not exit cleanly: {node.log_tail()}"
     cluster.start()
-
-    def seen():
-        return cluster.leader().request("GET", "/debug/vars?key=uploader").json()["uploader"]
-
-    wait_for(lambda: seen()["num_uploads_skipped_id"] > 0, "the uploader to check the bucket")
-    assert seen()["num_uploads_ok"] == 0, "an unchanged backup was uploaded again after a restart"
+    wait_for(lambda: upload_counters(cluster)["num_uploads_skipped_id"] > 0, "the uploader to check the bucket")
+    assert upload_counters(cluster)["num_uploads_ok"] == 0, "an unchanged backup was uploaded again after a restart"
 
 
 def restored_cluster(binary, config, size, directory):
