@@ -215,8 +215,10 @@ class Sequence:
         return history
 
     def back_up(self, cluster, volume):
+        """Writes a row, takes a backup, and returns the backup's position as CLUSTER:INDEX."""
         self.write(cluster, volume)
-        self.run_shell(cluster.leader(), "backup", "now")
+        index = self.run_shell(cluster.leader(), "backup", "now")["index"]
+        return f"{cluster.leader().status('store.cluster_id')}:{index}"
 
     def try_restore(self, config, *args, data=None):
         """Runs an offline restore. Returns the content hash and an empty error, or None and the error."""
@@ -256,11 +258,12 @@ class Sequence:
 
     def step_restore_earlier_state(self):
         """Rolls the running cluster back, and sometimes undoes that."""
-        self.back_up(self.cluster, self.volume)
+        # The write's own position has expired if another entry, such as the record of a repair, precedes the backup.
+        position = self.back_up(self.cluster, self.volume)
         earlier = dataclasses.replace(self.volume)
         self.write(self.cluster, self.volume)
         selection = self.select_history(self.find_own_history(self.cluster))
-        result = self.run_shell(self.cluster.leader(), "restore", "backup", "--at", earlier.position, *selection)
+        result = self.run_shell(self.cluster.leader(), "restore", "backup", "--at", position, *selection)
         self.archive(self.cluster, earlier)
         if self.random.random() < 0.5:
             self.run_shell(self.cluster.leader(), "restore", "backup", result["undo_backup"])
