@@ -79,6 +79,20 @@ def test_executemany_can_read_from_its_own_connection(connect, observer):
     assert list_numbers(observer) == [0, 1, 2]
 
 
+@pytest.mark.parametrize("end", ["COMMIT", "ROLLBACK"])
+def test_executemany_fails_if_its_parameters_end_the_transaction(connect, observer, end):
+    def generate_rows():
+        yield (1,)
+        db.execute(end)
+        yield (2,)
+
+    db = connect(isolation_level=None)
+    db.execute("BEGIN")
+    with pytest.raises(quorlite.ProgrammingError, match="the transaction ended"):
+        db.executemany("INSERT INTO t VALUES (?)", generate_rows())
+    assert (db.in_transaction, list_numbers(observer)) == (False, [])
+
+
 def test_lost_transaction_cannot_commit_its_remaining_statements(connect_any, observer):
     db = connect_any(autocommit=False)
     assert list_numbers(db) == []

@@ -479,9 +479,12 @@ class Session:
     def _run_writes(self, steps: Iterable[bytes], begin: list[bytes]) -> Operation[int]:
         """Runs `steps` in one transaction, which is either open or started by `begin`. Returns the changed rows."""
         changes = 0
+        had_deferred_begin = self._deferred_begin is not None
         for batch in _split_into_batches(steps):
             # The application's iterator runs between the batches, and may have used the connection.
             yield from self._prepare_for_statement()
+            if had_deferred_begin and not self._deferred_begin:
+                begin = []
             if self._deferred_begin and not begin:
                 begin = [self._deferred_begin]
             if not self.in_transaction and not begin:
