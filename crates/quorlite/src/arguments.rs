@@ -240,15 +240,22 @@ fn invalid_hosts_error(source: &str, text: &str, reason: &str) -> UsageError {
 /// Removes from the error `message` each of `args` that looks like an address with a password or a token. Any option can
 /// receive a URL by mistake, and its error would quote the value.
 pub fn hide_secrets(mut message: String, args: &[String]) -> String {
-    for arg in args {
-        let option = arg.split_once('=').filter(|_| arg.starts_with('-'));
-        let value = option.map_or(arg.as_str(), |(_, value)| value);
+    for value in args.iter().flat_map(|arg| possible_values(arg)).flatten() {
         let has_password = value.rsplit_once('@').is_some_and(|(user, _)| user.contains(':'));
         if (has_password || value.contains("authToken=")) && !value.replace(", ", ",").contains(char::is_whitespace) {
             message = message.replace(value, "[redacted]");
         }
     }
     message
+}
+
+/// Returns the parts of `arg` that can be a value, which may be attached to its option: `--port=VALUE` or `-pVALUE`.
+fn possible_values(arg: &str) -> [Option<&str>; 2] {
+    if arg.starts_with('-') {
+        [arg.split_once('=').map(|(_, value)| value), arg.get(2..)]
+    } else {
+        [Some(arg), None]
+    }
 }
 
 /// A user name and password, or an API token. It has no `Debug` implementation, because `user` may contain a password.
