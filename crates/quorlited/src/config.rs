@@ -568,6 +568,19 @@ fn check_addresses(parsed: &ParsedArgs) -> CheckResult {
     let http = parsed.text("http-addr");
     let raft = parsed.text("raft-addr");
     let identity = NodeIdentity::from_args(parsed);
+    let addresses = [
+        ("http-addr", &http),
+        ("http-adv-addr", &identity.http_advertised),
+        ("raft-addr", &raft),
+        ("raft-adv-addr", &identity.raft_advertised),
+    ];
+    // This check comes first, because the other errors quote the address.
+    for (name, text) in addresses {
+        reject_if(
+            text.contains(['@', '?']),
+            format!("-{name} must be host:port, not a URL with credentials or parameters"),
+        )?;
+    }
     let has_free_port = |address: &str| parsed.bool("ephemeral") && address.ends_with(":0");
     reject_if(
         http == raft && !has_free_port(&http),
@@ -579,12 +592,7 @@ fn check_addresses(parsed: &ParsedArgs) -> CheckResult {
             format!("-{name} must be host:port without a scheme, not {text}"),
         )?;
     }
-    for (name, text) in [
-        ("http-addr", &http),
-        ("http-adv-addr", &identity.http_advertised),
-        ("raft-addr", &raft),
-        ("raft-adv-addr", &identity.raft_advertised),
-    ] {
+    for (name, text) in addresses {
         let Some((_, port)) = split_address(text) else {
             return Err(ConfigError::Invalid(format!("-{name} must be host:port, not {text}")));
         };
