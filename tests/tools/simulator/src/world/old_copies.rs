@@ -303,8 +303,7 @@ impl OldCopyRun<'_> {
         // Recovery rejects a quarantined node, e.g. an old copy with a torn load. The other nodes must have all rows.
         let mut recoverable = Vec::new();
         for machine in machines {
-            let running = machine.running();
-            if running.is_none_or(|running| running.node.integrity().check_quarantine().is_ok()) {
+            if !may_restart_in_quarantine(machine) {
                 recoverable.push(machine);
             }
             machine.power_off(CrashKind::Kill);
@@ -341,6 +340,17 @@ async fn wait_until(what: &str, is_done: impl Fn() -> bool) -> Result<(), String
         }
     };
     within(what, polling).await
+}
+
+/// Returns whether the node is in quarantine, or may enter it if it crashes now. A node cannot verify a staged load if
+/// its log ends before the last entry that it has applied.
+fn may_restart_in_quarantine(machine: &Machine) -> bool {
+    let Some(running) = machine.running() else {
+        return false;
+    };
+    let status = running.node.status();
+    let may_tear_load = machine.has_staged_loads() && status.flushed < status.applied.index;
+    may_tear_load || running.node.integrity().check_quarantine().is_err()
 }
 
 fn take_copy(machine: &Machine) -> Result<VolumeSnapshot, String> {
