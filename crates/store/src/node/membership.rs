@@ -109,8 +109,9 @@ impl Membership {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Overloaded`] if the running write does not end within [`Self::progress_timeout`]. The caller
-    /// should then repeat the request. See [`Self::remove_member`] for the errors of a removal.
+    /// Returns [`Error::Overloaded`] if the running write does not end within [`Self::progress_timeout`], or if a node
+    /// with the same name or address joins in the meantime. The caller should then repeat the request. See
+    /// [`Self::remove_member`] for the errors of a removal.
     pub fn add_member(&self, peer: Peer, kind: MemberKind) -> BoxFuture<'_, Result<AddMemberOutcome, Error>> {
         self.add_returning_member(peer, kind, None)
     }

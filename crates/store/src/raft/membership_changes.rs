@@ -162,22 +162,39 @@ impl MembershipChanges {
             self.commit_removal(*id, term, None).await?;
         }
         info!(node = %peer, voter, "adding node");
-        let record = MemberRecord {
-            name: peer.name,
-            address: peer.address,
-            voter,
-            cluster: cluster_id(&membership),
-        };
-        self.change_membership(
-            ChangeMembers::AddNodes(BTreeMap::from([(peer.id.0, record)])),
-            Vec::new(),
-        )
-        .await?;
+        self.commit_addition(&peer, kind).await?;
         Ok(if conflicting.is_empty() {
             AddMemberOutcome::Added
         } else {
             AddMemberOutcome::Replaced
         })
+    }
+
+    /// Adds `peer` as a learner, unless a member has its name or address.
+    ///
+    /// A join that has timed out no longer holds the execution lock, but its change may still be waiting to be appended.
+    /// The entry therefore requires that the membership which was checked is still the latest.
+    async fn commit_addition(&self, peer: &Peer, kind: MemberKind) -> Result<(), Error> {
+        loop {
+            let checked = self.leader_metrics()?.membership_config;
+            if !find_conflicting_members(checked.membership(), peer, None).is_empty() {
+                return Err(JOIN_POSTPONED_ERROR);
+            }
+            let record = MemberRecord {
+                name: peer.name.clone(),
+                address: peer.address.clone(),
+                voter: kind == MemberKind::Voter,
+                cluster: cluster_id(checked.membership()),
+            };
+            let change = ChangeMembers::AddNodes(BTreeMap::from([(peer.id.0, record)]));
+            let same_membership = Precondition::LastMembershipLogId {
+                last_membership_log_id: *checked.log_id(),
+            };
+            match self.change_membership(change, vec![same_membership]).await {
+                Err(Error::Membership(MembershipError::ConcurrentChange)) => {}
+                result => return result,
+            }
+        }
     }
 
     /// Delays the join of a voter until a sole voter has applied its log. Otherwise a node that has just been recovered

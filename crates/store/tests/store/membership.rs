@@ -8,7 +8,7 @@ use protocol::request::ReadLevel;
 use store::Error;
 use store::config::Config;
 use store::error::MembershipError;
-use store::member::{AddMemberOutcome, Leadership, MemberKind, NodeId, RemovalPolicy};
+use store::member::{AddMemberOutcome, Leadership, MemberKind, NodeId, Peer, RemovalPolicy};
 use store::node::Node;
 use store::recovery::new_membership;
 use test_wait::Wait;
@@ -143,6 +143,29 @@ async fn node_that_rejoins_during_its_removal_remains_a_member() {
     let settled = || Some(leader.status()).filter(|status| !status.is_changing_membership);
     let members = wait_for("the end of the removal", settled).await.members;
     assert!(members.iter().any(|member| member.peer == peer), "{members:?}");
+}
+
+/// A join can still take effect after its caller has given up, e.g. after a timeout.
+#[tokio::test(start_paused = true)]
+async fn abandoned_join_and_later_join_do_not_add_two_members_with_one_name() {
+    let cluster = Cluster::form_inline(&["a", "b", "c"]).await;
+    let leader = cluster.leader().await;
+    let make_peer = |id| Peer {
+        id: NodeId(id),
+        name: "d".to_owned(),
+        address: format!("d{id}:4002"),
+    };
+    let membership = leader.membership();
+    tokio::select! {
+        biased;
+        added = membership.add_member(make_peer(1), MemberKind::ReadReplica) => panic!("unexpected result: {added:?}"),
+        () = std::future::ready(()) => {}
+    }
+    let outcome = membership.add_member(make_peer(2), MemberKind::ReadReplica).await;
+
+    let peers = membership.members().into_iter().map(|member| member.peer);
+    assert_eq!(Vec::from_iter(peers.filter(|peer| peer.name == "d")), [make_peer(1)]);
+    assert!(matches!(outcome, Err(Error::Overloaded(_))), "{outcome:?}");
 }
 
 /// A leader that has lost its quorum cannot know whether another leader has removed the member in the meantime.
