@@ -7,6 +7,7 @@ import concurrent.futures
 import contextlib
 import io
 import json
+import re
 import shutil
 import socket
 import struct
@@ -188,7 +189,8 @@ def test_frozen_formats(namespaces, tmp_path):
             command = [*runner, message["executable"], "frozen_format"]
             done = subprocess.run(command, cwd=crate, stdout=subprocess.PIPE, text=True)
             assert done.returncode == 0, done.stdout
-            passed_count += done.stdout.count(" ... ok\n")
+            # The filter also selects the other tests of a module that is named `frozen_formats`.
+            passed_count += len(re.findall(r"\bfrozen_format\w* \.\.\. ok\n", done.stdout))
     assert passed_count == len(output("git", "grep", "fn frozen_format", "crates").splitlines())
 
 
