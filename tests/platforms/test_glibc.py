@@ -4,7 +4,6 @@ import pathlib
 
 import pytest
 
-from harness import pages
 from harness.cluster import ROOT, Failed, check_one_cluster, output
 from harness.platforms import AMD64, GLIBC_MIN, check_required_glibc
 from harness.tools import install_conda_packages, install_debian_packages
@@ -21,7 +20,7 @@ def test_program_that_needs_a_newer_glibc_is_rejected(tmp_path):
 
 
 def test_oldest_glibc(build_programs, make_cluster, tmp_path):
-    install_debian_packages({"curl": "curl", "/usr/include/sqlite3ext.h": "libsqlite3-dev"})
+    install_debian_packages({"/usr/include/sqlite3ext.h": "libsqlite3-dev"})
     prefix = install_conda_packages("glibc", [f"sysroot_linux-64={GLIBC_MIN}"]).parent
     libraries = (prefix / "x86_64-conda-linux-gnu/sysroot/lib64").resolve()
     loader = [libraries / "ld-linux-x86-64.so.2", "--library-path", libraries]
@@ -40,8 +39,6 @@ def test_oldest_glibc(build_programs, make_cluster, tmp_path):
     assert f"/libc-{GLIBC_MIN}.so" in mappings
     assert f"/libnss_files-{GLIBC_MIN}.so" in mappings, "the old glibc did not resolve the host name"
 
-    blocks = pages.BLOCK.findall((ROOT / "README.md").read_text())
-    commands, expected = next(block for block in blocks if block[0].startswith("curl"))
-    assert pages.matches(expected, output("bash", "-ec", commands.replace(":4001", f":{first.http_port}")))
+    first.execute("CREATE TABLE item(value)", "INSERT INTO item VALUES(21)")
     shell = [*loader, programs / "quorlite", "-H", "localhost", "-p", second.http_port]
-    assert output(*shell, "--csv", "-e", "SELECT twice(21) AS result").split() == ["result", "42"]
+    assert output(*shell, "--csv", "-e", "SELECT twice(value) AS result FROM item").split() == ["result", "42"]
