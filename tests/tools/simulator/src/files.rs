@@ -267,6 +267,11 @@ impl ProcessFiles {
         self.crashes_on_read.store(true, Relaxed);
     }
 
+    /// Returns whether a `/db/load` upload is staged on the process's machine.
+    pub fn has_staged_loads(&self) -> bool {
+        self.files.has_staged_loads()
+    }
+
     /// Makes SQLite's writes fail because the disk is full.
     pub fn fill_disk(&self) {
         if !self.is_full() {

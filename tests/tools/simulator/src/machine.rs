@@ -383,11 +383,6 @@ impl Machine {
         self.state.lock().may_have_incomplete_load
     }
 
-    /// Returns whether a `/db/load` upload is staged on this machine now.
-    pub fn has_staged_loads(&self) -> bool {
-        self.files.has_staged_loads()
-    }
-
     /// Returns the number of processes that crashed during a disk operation.
     pub fn io_crashes(&self) -> u64 {
         self.state.lock().io_crashes

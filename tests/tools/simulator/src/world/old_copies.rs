@@ -349,7 +349,7 @@ fn may_restart_in_quarantine(machine: &Machine) -> bool {
         return false;
     };
     let status = running.node.status();
-    let may_tear_load = machine.has_staged_loads() && status.flushed < status.applied.index;
+    let may_tear_load = running.files.has_staged_loads() && status.flushed < status.applied.index;
     may_tear_load || running.node.integrity().check_quarantine().is_err()
 }
 
