@@ -154,10 +154,12 @@ impl From<common::state_file::Error> for Error {
         match error {
             common::state_file::Error::Corrupt { path, what }
             | common::state_file::Error::UnsupportedVersion { path, what } => Self::Corrupt { path, what },
-            common::state_file::Error::Io { what, source } => Self::Io {
-                what: format!("could not {what}"),
-                source,
-            },
+            common::state_file::Error::Io { what, source } | common::state_file::Error::Fsync { what, source } => {
+                Self::Io {
+                    what: format!("could not {what}"),
+                    source,
+                }
+            }
         }
     }
 }

@@ -61,6 +61,15 @@ pub enum Error {
         #[source]
         source: io::Error,
     },
+    /// An fsync failed. Unlike other I/O errors, this one is not temporary (invariant D5).
+    #[error("could not {what}")]
+    Fsync {
+        /// The operation and the path, e.g. `fsync /data/identity.new`.
+        what: String,
+        /// The underlying I/O error.
+        #[source]
+        source: io::Error,
+    },
 }
 
 impl StateFileFormat {
@@ -68,24 +77,25 @@ impl StateFileFormat {
     ///
     /// # Errors
     ///
-    /// After an [`Error::Io`], the file may contain either the old record or the new one.
+    /// After an [`Error::Io`] or an [`Error::Fsync`], the file may contain either the old record or the new one.
     pub fn write(self, path: &Path, record: &impl Message) -> Result<(), Error> {
-        let write = || {
-            self.write_and_rename(path, record, File::sync_all)?;
-            sync_parent_dir(path)
-        };
-        write().map_err(Error::io("write", path))
+        self.write_and_rename(path, record, sync)?;
+        sync_parent_dir(path)
     }
 
     /// Replaces the record at `path` without any fsync. Use this only for records that may be lost: after a power
     /// failure, the file may contain the old record, the new record, or corrupt data.
     pub fn write_unsynced(self, path: &Path, record: &impl Message) -> Result<(), Error> {
-        self.write_and_rename(path, record, |_| Ok(()))
-            .map_err(Error::io("write", path))
+        self.write_and_rename(path, record, |_, _| Ok(()))
     }
 
     /// Writes `record` to a temporary file, calls `sync` on that file, and renames the file to `path`.
-    fn write_and_rename(self, path: &Path, record: &impl Message, sync: fn(&File) -> io::Result<()>) -> io::Result<()> {
+    fn write_and_rename(
+        self,
+        path: &Path,
+        record: &impl Message,
+        sync: fn(&File, &Path) -> Result<(), Error>,
+    ) -> Result<(), Error> {
         let temp_path = path.with_extension("new");
         // Restrict access to the file's owner, because only the node reads these files and some of them contain
         // secrets.
@@ -94,10 +104,11 @@ impl StateFileFormat {
             .create(true)
             .truncate(true)
             .mode(0o600)
-            .open(&temp_path)?;
-        file.write_all(&self.encode(record))?;
-        sync(&file)?;
-        fs::rename(&temp_path, path)
+            .open(&temp_path)
+            .map_err(Error::io("write", path))?;
+        file.write_all(&self.encode(record)).map_err(Error::io("write", path))?;
+        sync(&file, &temp_path)?;
+        fs::rename(&temp_path, path).map_err(Error::io("write", path))
     }
 
     /// Reads the record at `path`, or returns `None` if the file does not exist.
@@ -158,9 +169,8 @@ impl StateFileFormat {
 pub fn remove(path: &Path) -> Result<(), Error> {
     match fs::remove_file(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        removed => removed
-            .and_then(|()| sync_parent_dir(path))
-            .map_err(Error::io("remove", path)),
+        Err(error) => Err(Error::io("remove", path)(error)),
+        Ok(()) => sync_parent_dir(path),
     }
 }
 
@@ -170,9 +180,17 @@ fn verify_checksum(bytes: &[u8]) -> Option<&[u8]> {
     (xxh3_64(body) == u64::from_le_bytes(*sum)).then_some(body)
 }
 
-fn sync_parent_dir(path: &Path) -> io::Result<()> {
+fn sync_parent_dir(path: &Path) -> Result<(), Error> {
     let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty());
-    File::open(dir.unwrap_or(Path::new(".")))?.sync_all()
+    let dir = dir.unwrap_or(Path::new("."));
+    sync(&File::open(dir).map_err(Error::io("open", dir))?, dir)
+}
+
+fn sync(file: &File, path: &Path) -> Result<(), Error> {
+    file.sync_all().map_err(|source| Error::Fsync {
+        what: format!("fsync {}", path.display()),
+        source,
+    })
 }
 
 impl Error {

@@ -338,10 +338,12 @@ impl From<common::state_file::Error> for Error {
             | common::state_file::Error::UnsupportedVersion { path, what } => {
                 Self::DataDir(DataDirError::Invalid { path, what })
             }
-            common::state_file::Error::Io { what, source } => Self::Io {
-                what: format!("could not {what}"),
-                source,
-            },
+            common::state_file::Error::Io { what, source } | common::state_file::Error::Fsync { what, source } => {
+                Self::Io {
+                    what: format!("could not {what}"),
+                    source,
+                }
+            }
         }
     }
 }

@@ -18,10 +18,12 @@ The mode determines which unsynced data and directory changes survive:
            the new file size; and either all directory changes or none, because a journal keeps them in order
 """
 
+import errno
 import os
 import pathlib
 import random
 import shutil
+import struct
 import subprocess
 import sys
 import tempfile
@@ -72,13 +74,13 @@ class Disk:
         self.shadow = directory / "shadow"
         self.root.mkdir(parents=True)
         self.shadow.mkdir()
-        faults = directory / "faults"
-        faults.write_bytes(bytes(FAULTS_BYTES))
+        self.faults = directory / "faults"
+        self.faults.write_bytes(bytes(FAULTS_BYTES))
         self.env = {
             "LD_PRELOAD": str(library),
             "POWERLOSS_ROOT": str(self.root),
             "POWERLOSS_SHADOW": str(self.shadow),
-            "POWERLOSS_FAULTS": str(faults),
+            "POWERLOSS_FAULTS": str(self.faults),
         }
         if ignore_fsync:
             self.env["POWERLOSS_LIE_PATTERN"] = ignore_fsync
@@ -91,6 +93,11 @@ class Disk:
         disk = cls.__new__(cls)
         disk.root, disk.shadow = pathlib.Path(root), pathlib.Path(shadow)
         return disk
+
+    def fail_fsync(self, number):
+        """Makes one of the process's next fsyncs fail with EIO. 1 means the next one. faults.c defines the fields."""
+        with self.faults.open("r+b") as faults:
+            faults.write(struct.pack("=IIII", 0, number, 0, errno.EIO))
 
     def cut(self, mode="drop", seed=0):
         """Replaces the directory with its contents after a power loss. Returns the numbers of bytes lost and kept."""

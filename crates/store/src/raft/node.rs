@@ -196,9 +196,11 @@ impl RaftNode {
         self.leadership.send_replace(PublishedLeadership::default());
     }
 
-    /// Stores the [`Evidence`] if it has changed.
+    /// Stores the [`Evidence`] if it has changed. Stops the node if an fsync fails.
     pub(crate) async fn store_evidence(&self) {
-        self.evidence.store(&self.membership(), self.id.0).await;
+        if let Err(error) = self.evidence.store(&self.membership(), self.id.0).await {
+            self.state.stop(error_chain(&error));
+        }
     }
 
     /// Rejects a vote whose term is implausibly high. If a faulty peer raised the term to `u64::MAX`, no further

@@ -142,8 +142,16 @@ impl Evidence {
     }
 
     /// Writes the file if the evidence has changed, and drops the floors of the nodes that are not in `membership`.
-    /// `me` is this node. A failure is logged, and makes the next write due.
-    pub(in crate::raft) async fn store(&self, membership: &ClusterMembership, me: u64) {
+    /// `me` is this node. A temporary failure, such as a full disk, is logged, and makes the next write due.
+    ///
+    /// # Errors
+    ///
+    /// Fails if an fsync has failed. The node must then stop (invariant D5).
+    pub(in crate::raft) async fn store(
+        &self,
+        membership: &ClusterMembership,
+        me: u64,
+    ) -> Result<(), state_file::Error> {
         let mut file = self.file.clone().lock_owned().await;
         let record = {
             let mut state = self.state.lock();
@@ -158,13 +166,14 @@ impl Evidence {
             }
         };
         if record == file.stored {
-            return;
+            return Ok(());
         }
         // The lock moves to the blocking thread, so that it outlives this future if that is canceled.
         let written = self.runner.run_blocking(move || file.write(record)).await;
-        if !written.is_ok_and(|is_written| is_written) {
+        if !written.unwrap_or(Ok(false))? {
             self.floors_changed.notify_one();
         }
+        Ok(())
     }
 }
 
@@ -365,18 +374,20 @@ impl Evidence {
 }
 
 impl EvidenceFile {
-    /// Replaces the file, and returns whether that has succeeded. Blocks for two fsyncs.
-    fn write(&mut self, record: EvidenceRecord) -> bool {
+    /// Replaces the file, and returns whether that has succeeded. Blocks for two fsyncs, and fails only if one of them
+    /// fails.
+    fn write(&mut self, record: EvidenceRecord) -> Result<bool, state_file::Error> {
         let written = EVIDENCE_FORMAT.write(&self.path, &record);
         let was_failing = std::mem::replace(&mut self.is_failing, written.is_err());
         match written {
             Ok(()) => self.stored = record,
+            Err(error @ state_file::Error::Fsync { .. }) => return Err(error),
             Err(_) if was_failing => {}
             Err(error) => warn!(
                 error = error_chain(&error),
                 "could not store the voters' progress; will retry"
             ),
         }
-        !self.is_failing
+        Ok(!self.is_failing)
     }
 }

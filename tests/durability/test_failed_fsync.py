@@ -1,0 +1,60 @@
+"""Checks that a node exits after any of the fsyncs that a write causes has failed (invariant D5)."""
+
+import itertools
+import pathlib
+import re
+
+import pytest
+
+from harness.cluster import wait_for
+from harness.powerloss import disk
+
+pytestmark = pytest.mark.quick
+
+# A write makes a voter fsync its log. In the background, it then fsyncs a new `evidence` file and the data directory.
+FSYNCED_PATHS = {"log/0000000000000001.seg", "evidence.new", "."}
+# The fsyncs that remain from a restart can change which one fails.
+ATTEMPTS_MAX = 30
+EXIT_S = 10
+
+
+def find_failed_paths(node):
+    paths = re.findall(r"injected an fsync failure for (.*)\n", node.log.read_text(errors="replace"))
+    return [str(pathlib.Path(path).relative_to(node.data.resolve())) for path in paths]
+
+
+def fail_fsync_of_write(cluster, node, node_disk, number):
+    """Makes the fsync `number` of a follower fail, and returns its path."""
+    earlier = len(find_failed_paths(node))
+    leader = cluster.leader()
+    node_disk.fail_fsync(number)
+    leader.execute("INSERT INTO t DEFAULT VALUES")
+    return wait_for(lambda: find_failed_paths(node)[earlier:], "the failed fsync")[0]
+
+
+def test_node_exits_after_a_failed_fsync(make_cluster):
+    cluster = make_cluster()
+    library = disk.build(cluster.directory)
+    disks = {}
+    for node in cluster.nodes:
+        disks[node.name] = disk.Disk(node.directory, library)
+        node.data = disks[node.name].root / "data"
+        node.env = disks[node.name].env
+    cluster.start().leader().execute("CREATE TABLE t(id INTEGER PRIMARY KEY)")
+
+    remaining = set(FSYNCED_PATHS)
+    numbers = itertools.cycle(range(1, len(FSYNCED_PATHS) + 1))
+    for write_count, number in enumerate(itertools.islice(numbers, ATTEMPTS_MAX), 1):
+        cluster.wait_converged()
+        node = cluster.followers()[0]
+        path = fail_fsync_of_write(cluster, node, disks[node.name], number)
+        wait_for(lambda node=node: not node.is_running(), f"the exit after a failed fsync of {path}", EXIT_S)
+        assert node.process.returncode == 1
+        disks[node.name].cut()
+        node.start().wait_ready()
+        cluster.wait_converged()
+        assert node.query("SELECT count(*) FROM t") == [[write_count]]
+        remaining.discard(path)
+        if not remaining:
+            break
+    assert not remaining, "some fsyncs have never failed"
