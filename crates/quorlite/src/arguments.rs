@@ -231,7 +231,10 @@ pub fn parse_endpoints(source: &str, text: &str) -> Result<Endpoints, UsageError
 /// Builds the error for an invalid list of node addresses. The message never includes a password or a token.
 fn invalid_hosts_error(source: &str, text: &str, reason: &str) -> UsageError {
     UsageError(if may_contain_secret(text) {
-        format!("{source}: an address cannot contain credentials or parameters; set QUORLITE_TOKEN, or use --user")
+        format!(
+            "{source}: an address cannot contain credentials or parameters; remove them, and use QUORLITE_TOKEN or \
+             options such as --user instead"
+        )
     } else {
         format!("{source}={text}: {reason}")
     })
@@ -240,7 +243,7 @@ fn invalid_hosts_error(source: &str, text: &str, reason: &str) -> UsageError {
 /// Removes from the error `message` each of `args` that looks like an address with a password or a token. Any option can
 /// receive a URL by mistake, and its error would quote the value.
 pub fn hide_secrets(mut message: String, args: &[String]) -> String {
-    for value in args.iter().flat_map(|arg| possible_values(arg)).flatten() {
+    for value in args.iter().flat_map(|arg| possible_values(arg)) {
         let has_password = value.rsplit_once('@').is_some_and(|(user, _)| user.contains(':'));
         if (has_password || value.contains("authToken=")) && !value.replace(", ", ",").contains(char::is_whitespace) {
             message = message.replace(value, "[redacted]");
@@ -249,13 +252,16 @@ pub fn hide_secrets(mut message: String, args: &[String]) -> String {
     message
 }
 
-/// Returns the parts of `arg` that can be a value, which may be attached to its option: `--port=VALUE` or `-pVALUE`.
-fn possible_values(arg: &str) -> [Option<&str>; 2] {
-    if arg.starts_with('-') {
-        [arg.split_once('=').map(|(_, value)| value), arg.get(2..)]
-    } else {
-        [Some(arg), None]
-    }
+/// Returns the parts of `arg` that can be a value, which may be attached to its option: `--port=VALUE`, `-pVALUE` or
+/// `-ipVALUE`.
+fn possible_values(arg: &str) -> Vec<&str> {
+    let Some(options) = arg.strip_prefix('-') else {
+        return vec![arg];
+    };
+    let letter_count = options.bytes().take_while(u8::is_ascii_alphabetic).count();
+    let after_letter = (1..=letter_count.max(1)).filter_map(|count| options.get(count..));
+    let after_equals_sign = options.split_once('=').map(|(_, value)| value);
+    after_letter.chain(after_equals_sign).collect()
 }
 
 /// A user name and password, or an API token. It has no `Debug` implementation, because `user` may contain a password.

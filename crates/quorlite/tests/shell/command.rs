@@ -33,6 +33,7 @@ fn errors_do_not_quote_a_misplaced_address_with_a_secret() {
         "proxy -p https://:s3cret@db1:4001",
         "proxy -phttps://:s3cret@db1:4001",
         "-phttps://db1:4001?authToken=s3cret",
+        "-iphttps://:s3cret@db1:4001,db2:4001",
         "proxy ada:s3cret@db1:4001",
         "doctor ada:s3cret@db1:4001",
         "ada:s3cret@db1:4001",
