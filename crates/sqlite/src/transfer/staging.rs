@@ -157,8 +157,17 @@ impl LoadFiles {
     ///
     /// # Errors
     ///
-    /// After an [`Error::Io`], the fsync must not be retried (invariant D5).
+    /// A failed fsync is never [retryable](Error::is_retryable), even if the disk is full (invariant D5).
     pub fn sync(&mut self) -> Result<(), Error> {
+        if self.files.values().all(|open| open.is_synced) {
+            return Ok(());
+        }
+        // Running out of file descriptors is not a failed fsync.
+        drop(File::open(&self.dir).map_err(Error::io(format!("open {}", self.dir.display())))?);
+        self.sync_written_files().map_err(Error::into_fatal)
+    }
+
+    fn sync_written_files(&mut self) -> Result<(), Error> {
         let dirty = self.files.iter_mut().filter(|(_, open)| !open.is_synced);
         let mut last_synced_path = None;
         for (load, open) in dirty {

@@ -1,7 +1,10 @@
 //! Tests the staging files for loads.
 
 use std::fs;
+use std::path::Path;
+use std::sync::Arc;
 
+use crate::storage::disk::{FaultAction, FileFaults, install_faults, remove_faults};
 use crate::transfer::staging::{LoadFileGuard, LoadFiles, LoadFilesLock};
 
 #[test]
@@ -16,6 +19,25 @@ fn writing_chunks_is_idempotent() {
     let mut again = LoadFiles::new(dir.path());
     again.write(7, 3, b"DEF").unwrap();
     assert_eq!(fs::read(again.path(7)).unwrap(), b"abcDEFghi");
+}
+
+#[test]
+fn fsync_that_fails_on_a_full_disk_is_not_retryable() {
+    struct NoSpaceForFsync;
+
+    impl FileFaults for NoSpaceForFsync {
+        fn on_sync(&self, _path: &Path) -> FaultAction {
+            FaultAction::Full
+        }
+    }
+
+    let dir = tempfile::tempdir().unwrap();
+    install_faults(dir.path(), Arc::new(NoSpaceForFsync));
+    let mut staging = LoadFiles::new(dir.path());
+    staging.write(7, 0, b"abc").unwrap();
+    let error = staging.sync().unwrap_err();
+    remove_faults(dir.path());
+    assert!(!error.is_retryable(), "{error}");
 }
 
 #[test]
