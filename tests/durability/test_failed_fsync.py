@@ -1,8 +1,11 @@
-"""Checks that a node exits after any of the fsyncs that a write causes has failed (invariant D5)."""
+"""Makes each fsync of an operation fail in turn, and checks how the node stops and restarts (invariant D5)."""
 
+import contextlib
+import http.client
 import itertools
 import pathlib
 import re
+import sqlite3
 
 import pytest
 
@@ -32,14 +35,20 @@ def fail_fsync_of_write(cluster, node, node_disk, number):
     return wait_for(lambda: find_failed_paths(node)[earlier:], "the failed fsync")[0]
 
 
-def test_node_exits_after_a_failed_fsync(make_cluster):
-    cluster = make_cluster()
+def attach_disks(cluster):
+    """Gives each node a disk with fault injection, and returns the disks by the names of their nodes."""
     library = disk.build(cluster.directory)
     disks = {}
     for node in cluster.nodes:
         disks[node.name] = disk.Disk(node.directory, library)
         node.data = disks[node.name].root / "data"
         node.env = disks[node.name].env
+    return disks
+
+
+def test_node_exits_after_a_failed_fsync(make_cluster):
+    cluster = make_cluster()
+    disks = attach_disks(cluster)
     cluster.start().leader().execute("CREATE TABLE t(id INTEGER PRIMARY KEY)")
 
     remaining = set(FSYNCED_PATHS)
@@ -58,3 +67,37 @@ def test_node_exits_after_a_failed_fsync(make_cluster):
         if not remaining:
             break
     assert not remaining, "some fsyncs have never failed"
+
+
+def try_load(node, value):
+    """Loads a database that contains only `value`. Returns whether the node has acknowledged the load."""
+    with contextlib.closing(sqlite3.connect(":memory:")) as database:
+        database.execute(f"CREATE TABLE t AS SELECT {value} AS value")
+        content = database.serialize()
+    try:
+        response = node.request("POST", "/db/load", content, {"Content-Type": "application/octet-stream"})
+    except (OSError, http.client.HTTPException):
+        return False
+    return response.error is None
+
+
+def test_node_restarts_after_a_failed_fsync_of_a_load(make_cluster):
+    """There is no power loss, which would undo the last renames."""
+    cluster = make_cluster(1)
+    [node_disk] = attach_disks(cluster).values()
+    node = cluster.start().leader()
+    stored = 0
+    assert try_load(node, stored)
+    for number in itertools.count(1):
+        node_disk.fail_fsync(number)
+        is_acknowledged = try_load(node, number)
+        node_disk.fail_fsync(0)
+        if len(find_failed_paths(node)) < number:
+            break
+        node.terminate()
+        node.start().wait_ready()
+        [[value]] = node.query("SELECT value FROM t", level="strong")
+        assert value == number or (value == stored and not is_acknowledged)
+        stored = value
+    assert is_acknowledged
+    assert "db/current.new" in find_failed_paths(node), "the load has not switched the database"

@@ -77,10 +77,14 @@ impl StateFileFormat {
     ///
     /// # Errors
     ///
-    /// After an [`Error::Io`] or an [`Error::Fsync`], the file may contain either the old record or the new one.
+    /// After an [`Error::Io`] for lack of space or file descriptors, the file still contains the old record. After any
+    /// other error, it may contain either record.
     pub fn write(self, path: &Path, record: &impl Message) -> Result<(), Error> {
+        // Open the directory first, so that only its fsync can fail after the rename.
+        let dir_path = parent_dir(path);
+        let dir = File::open(dir_path).map_err(Error::io("write", path))?;
         self.write_and_rename(path, record, sync)?;
-        sync_parent_dir(path)
+        sync(&dir, dir_path)
     }
 
     /// Replaces the record at `path` without any fsync. Use this only for records that may be lost: after a power
@@ -170,7 +174,10 @@ pub fn remove(path: &Path) -> Result<(), Error> {
     match fs::remove_file(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(Error::io("remove", path)(error)),
-        Ok(()) => sync_parent_dir(path),
+        Ok(()) => {
+            let dir = parent_dir(path);
+            sync(&File::open(dir).map_err(Error::io("remove", path))?, dir)
+        }
     }
 }
 
@@ -180,10 +187,9 @@ fn verify_checksum(bytes: &[u8]) -> Option<&[u8]> {
     (xxh3_64(body) == u64::from_le_bytes(*sum)).then_some(body)
 }
 
-fn sync_parent_dir(path: &Path) -> Result<(), Error> {
+fn parent_dir(path: &Path) -> &Path {
     let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty());
-    let dir = dir.unwrap_or(Path::new("."));
-    sync(&File::open(dir).map_err(Error::io("open", dir))?, dir)
+    dir.unwrap_or(Path::new("."))
 }
 
 fn sync(file: &File, path: &Path) -> Result<(), Error> {

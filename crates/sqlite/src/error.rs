@@ -335,9 +335,8 @@ impl From<common::state_file::Error> for Error {
             | common::state_file::Error::UnsupportedVersion { path, what: reason } => {
                 Self::UnrecognizedFile { path, reason }
             }
-            common::state_file::Error::Io { what, source } | common::state_file::Error::Fsync { what, source } => {
-                Self::Io { what, source }
-            }
+            common::state_file::Error::Io { what, source } => Self::Io { what, source },
+            common::state_file::Error::Fsync { what, source } => Self::Io { what, source }.into_fatal(),
         }
     }
 }

@@ -95,8 +95,9 @@ class Disk:
         return disk
 
     def fail_fsync(self, number):
-        """Makes one of the process's next fsyncs fail with EIO. 1 means the next one. faults.c defines the fields."""
+        """Makes one of the process's next fsyncs fail with EIO. 1 means the next one, and 0 none."""
         with self.faults.open("r+b") as faults:
+            # faults.c defines the fields.
             faults.write(struct.pack("=IIII", 0, number, 0, errno.EIO))
 
     def cut(self, mode="drop", seed=0):

@@ -110,7 +110,7 @@ struct GenerationDir {
 enum GenerationState {
     /// The generation is not current yet, and is deleted.
     Pending,
-    /// The generation is current, or is kept for inspection.
+    /// The generation may be current, or is kept for inspection.
     Kept,
     /// The generation has been replaced durably. It is invalidated, and then deleted.
     Replaced,
@@ -241,8 +241,8 @@ impl GenerationStore {
     ///
     /// # Errors
     ///
-    /// After an [`Error::Io`], the `current` file may point to either generation, and only a restart can determine
-    /// which. A failed fsync is fatal (invariant D5).
+    /// After a [retryable](Error::is_retryable) error, `pending` has been deleted. After any other error, the `current`
+    /// file may point to either generation, and only a restart can determine which.
     pub fn switch(&mut self, pending: PendingGeneration) -> Result<Generation, Error> {
         let previous = self.make_current(pending)?;
         *previous.inner.state.lock() = GenerationState::Replaced;
@@ -275,8 +275,12 @@ impl GenerationStore {
         );
         sync_files(next.dir())?;
         sync_dir(&self.dir)?;
-        write_pointer(&self.dir, next.number())?;
-        *next.inner.state.lock() = GenerationState::Kept;
+        let written = write_pointer(&self.dir, next.number());
+        // The pointer may name `next` even after a fatal error. If it does not, startup deletes `next`.
+        if !written.as_ref().is_err_and(Error::is_retryable) {
+            *next.inner.state.lock() = GenerationState::Kept;
+        }
+        written?;
         Ok(std::mem::replace(&mut self.current, next))
     }
 }
