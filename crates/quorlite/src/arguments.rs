@@ -232,8 +232,8 @@ pub fn parse_endpoints(source: &str, text: &str) -> Result<Endpoints, UsageError
 fn invalid_hosts_error(source: &str, text: &str, reason: &str) -> UsageError {
     UsageError(if may_contain_secret(text) {
         format!(
-            "{source}: an address cannot contain credentials or parameters; remove them, and use QUORLITE_TOKEN or \
-             options such as --user instead"
+            "{source}: an address cannot contain credentials or parameters; remove them, and set QUORLITE_TOKEN or \
+             use --user"
         )
     } else {
         format!("{source}={text}: {reason}")
