@@ -37,6 +37,9 @@ pub enum PageFile {
 pub struct CorruptPage {
     offset: usize,
     content: Vec<u8>,
+    /// The salts of the WAL at that time. After a restart of the WAL, an intact frame can have the same offset and
+    /// content, e.g. if both are empty pages.
+    wal_salts: Vec<u8>,
 }
 
 impl PageFile {
@@ -98,7 +101,9 @@ impl ProcessFiles {
             return Ok(None);
         };
         let wal = images.get(&relative.with_extension("sqlite-wal"));
-        let latest_frames = list_latest_frames(wal.map_or(&[], FileImage::current));
+        let wal = wal.map_or(&[][..], FileImage::current);
+        let latest_frames = list_latest_frames(wal);
+        let wal_salts = wal.get(16..24).unwrap_or_default().to_vec();
         let Some(image) = images.get_mut(relative) else {
             return Ok(None);
         };
@@ -112,9 +117,13 @@ impl ProcessFiles {
         let corrupt = candidates.iter().find_map(|_| {
             let offset = *rng.pick(&candidates);
             let content = corruption.apply(image, offset, &pages, rng)?;
-            Some(CorruptPage { offset, content })
+            Some(CorruptPage {
+                offset,
+                content,
+                wal_salts: wal_salts.clone(),
+            })
         });
-        if let Some(CorruptPage { offset, content }) = &corrupt {
+        if let Some(CorruptPage { offset, content, .. }) = &corrupt {
             image.overwrite(*offset, content);
             // Closing the file releases SQLite's POSIX locks, which only matter to other processes.
             File::options()
@@ -136,7 +145,9 @@ impl ProcessFiles {
         let (Some(wal), Some(floor)) = (read("sqlite-wal"), read("floor")) else {
             return false;
         };
-        let has_same_salts = wal.get(16..24).is_some_and(|salts| floor.get(16..24) == Some(salts));
+        let has_same_salts = [wal, floor]
+            .iter()
+            .all(|file| file.get(16..24) == Some(&frame.wal_salts));
         let is_present = wal.get(frame.offset..frame.offset + BLOCK_BYTES) == Some(&frame.content);
         let covered = list_latest_frames(&wal[..checkpointed_bytes(floor).min(wal.len())]);
         has_same_salts && is_present && covered.values().any(|offset| *offset == frame.offset)
