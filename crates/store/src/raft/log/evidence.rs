@@ -142,7 +142,7 @@ impl Evidence {
     }
 
     /// Writes the file if the evidence has changed, and drops the floors of the nodes that are not in `membership`.
-    /// `me` is this node. A failure other than that of an fsync is logged, and makes the next write due.
+    /// `me` is this node. If the write fails, the error is logged, and the next write becomes due.
     ///
     /// # Errors
     ///
