@@ -186,10 +186,10 @@ impl Loads {
         path.unwrap_or_default()
     }
 
-    pub(crate) fn close_file(&mut self, load: u64) {
-        if let Some(storage) = &mut self.storage {
-            storage.files.close(load);
-        }
+    pub(crate) fn close_file(&mut self, load: u64) -> Result<(), Error> {
+        self.storage
+            .as_mut()
+            .map_or(Ok(()), |storage| storage.files.close(load))
     }
 
     pub(crate) fn remove_file(&mut self, load: u64) -> Result<(), Error> {

@@ -236,7 +236,7 @@ fn prepare_database<'a>(
 ) -> Result<LoadOutcome<'a>, Error> {
     // Close the staging file now, because it is about to become the database. With POSIX locks, closing the file
     // later would release the locks of every connection to that database.
-    transaction.participants.loads.close_file(load.load_id);
+    transaction.participants.loads.close_file(load.load_id)?;
     let path = transaction.participants.loads.path(load.load_id);
     if !path.is_file() {
         return Err(missing_file_error(entry, &path));

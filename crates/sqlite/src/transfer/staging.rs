@@ -92,6 +92,8 @@ pub struct LoadFiles {
     is_applier: bool,
     /// The open files, by load ID.
     files: BTreeMap<u64, OpenStagingFile>,
+    /// Whether an fsync has failed. A second fsync could succeed although the chunks were lost.
+    is_poisoned: bool,
 }
 
 /// An open staging file.
@@ -110,6 +112,7 @@ impl LoadFiles {
             dir: dir.to_owned(),
             is_applier: true,
             files: BTreeMap::new(),
+            is_poisoned: false,
         }
     }
 
@@ -122,9 +125,16 @@ impl LoadFiles {
         }
     }
 
-    /// Closes the file for `load`, e.g. before the file becomes the database.
-    pub fn close(&mut self, load: u64) {
+    /// Makes the file for `load` durable, and closes it, e.g. before the file becomes the database.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`Self::sync`], and leaves the file open.
+    pub fn close(&mut self, load: u64) -> Result<(), Error> {
+        // A later sync would skip this file, but the load can still be postponed, e.g. by a full disk.
+        self.sync()?;
         self.files.remove(&load);
+        Ok(())
     }
 
     /// Returns the path of the file for `load`, which may not exist.
@@ -157,14 +167,20 @@ impl LoadFiles {
     ///
     /// # Errors
     ///
-    /// A failed fsync is never [retryable](Error::is_retryable), even if the disk is full (invariant D5).
+    /// A failed fsync is never [retryable](Error::is_retryable), even if the disk is full (invariant D5). Every later
+    /// call fails with [`Error::Poisoned`].
     pub fn sync(&mut self) -> Result<(), Error> {
+        if self.is_poisoned {
+            return Err(Error::Poisoned { path: self.dir.clone() });
+        }
         if self.files.values().all(|open| open.is_synced) {
             return Ok(());
         }
         // Running out of file descriptors is not a failed fsync.
         drop(File::open(&self.dir).map_err(Error::io(format!("open {}", self.dir.display())))?);
-        self.sync_written_files().map_err(Error::into_fatal)
+        let synced = self.sync_written_files();
+        self.is_poisoned = synced.is_err();
+        synced.map_err(Error::into_fatal)
     }
 
     fn sync_written_files(&mut self) -> Result<(), Error> {
@@ -183,7 +199,7 @@ impl LoadFiles {
 
     /// Deletes the file for `load`, if it exists.
     pub fn remove(&mut self, load: u64) -> Result<(), Error> {
-        self.close(load);
+        self.files.remove(&load);
         let path = self.path(load);
         let mut removed = Ok(());
         let remove = || {

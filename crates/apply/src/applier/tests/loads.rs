@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::AtomicI64;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicI64};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use protocol::entry::{ClusterSettings, CommandAction, LoadChunk, LoadEntry, LoadFormat, UndoRecord};
 use sqlite::storage::disk;
 use sqlite::storage::disk::FileFaults;
+use sqlite::transfer::staging::parse_load_id;
 use sqlite::{
     DatabaseOptions, DatabaseStream, Error, GenerationStore, JournalMode, PendingGeneration, QueryCancelToken,
     SnapshotLimits,
@@ -218,6 +219,56 @@ fn load_can_be_retried_after_disk_full_at_any_write() {
         writes_allowed += 1;
     }
     assert!(writes_allowed > 3, "{writes_allowed}");
+}
+
+/// A disk that is full for every file except staging files, and tracks whether their writes have been fsynced.
+#[derive(Default)]
+struct StagingOnlyDisk {
+    is_full: AtomicBool,
+    has_unsynced_chunk: AtomicBool,
+}
+
+fn is_staging_file(path: &Path) -> bool {
+    parse_load_id(&path.file_name().unwrap().to_string_lossy()).is_some()
+}
+
+impl FileFaults for StagingOnlyDisk {
+    fn on_write(&self, path: &Path, _offset: u64, _data: &[u8]) -> disk::FaultAction {
+        if is_staging_file(path) {
+            self.has_unsynced_chunk.store(true, Relaxed);
+        } else if self.is_full.load(Relaxed) {
+            return disk::FaultAction::Full;
+        }
+        disk::FaultAction::Proceed
+    }
+
+    fn after_sync(&self, path: &Path) {
+        if is_staging_file(path) {
+            self.has_unsynced_chunk.store(false, Relaxed);
+        }
+    }
+}
+
+#[test]
+fn chunks_become_durable_although_the_load_has_run_out_of_disk_space() {
+    let [chunk, load] = make_load_entries(LoadFormat::File, build_database_file());
+    let dir = tempfile::tempdir().unwrap();
+    let disk = Arc::new(StagingOnlyDisk::default());
+    disk::install_faults(dir.path(), Arc::clone(&disk) as Arc<dyn FileFaults>);
+    let mut fixture = Fixture::in_dir(dir.path(), DatabaseOptions::default());
+    fixture.execute("CREATE TABLE own(a)");
+    reopen_with_loads(&mut fixture, dir.path());
+    fixture.applier().apply(&[chunk]).unwrap();
+    assert!(disk.has_unsynced_chunk.load(Relaxed));
+
+    disk.is_full.store(true, Relaxed);
+    let error = fixture.applier().apply(&[load]).unwrap_err();
+    assert!(error.is_retryable(), "{error}");
+    let durable = fixture.applier().sync_applied().unwrap();
+    disk::remove_faults(dir.path());
+    // The log may now purge the chunk's entry.
+    assert_eq!(durable.unwrap().index, 2);
+    assert!(!disk.has_unsynced_chunk.load(Relaxed));
 }
 
 #[test]

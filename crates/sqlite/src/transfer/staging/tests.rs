@@ -22,7 +22,7 @@ fn writing_chunks_is_idempotent() {
 }
 
 #[test]
-fn fsync_that_fails_on_a_full_disk_is_not_retryable() {
+fn fsync_that_fails_on_a_full_disk_is_never_retried() {
     struct NoSpaceForFsync;
 
     impl FileFaults for NoSpaceForFsync {
@@ -37,6 +37,9 @@ fn fsync_that_fails_on_a_full_disk_is_not_retryable() {
     staging.write(7, 0, b"abc").unwrap();
     let error = staging.sync().unwrap_err();
     remove_faults(dir.path());
+    assert!(!error.is_retryable(), "{error}");
+    // A second fsync would succeed, although the kernel may have dropped the chunk.
+    let error = staging.sync().unwrap_err();
     assert!(!error.is_retryable(), "{error}");
 }
 
