@@ -1,6 +1,7 @@
 """Makes each fsync of an operation fail in turn, and checks how the node stops and restarts (invariant D5)."""
 
 import contextlib
+import errno
 import http.client
 import itertools
 import pathlib
@@ -81,7 +82,8 @@ def try_load(node, value):
     return response.error is None
 
 
-def test_node_restarts_after_a_failed_fsync_of_a_load(make_cluster):
+@pytest.mark.parametrize("error", [errno.EIO, errno.ENOSPC], ids=errno.errorcode.get)
+def test_node_restarts_after_a_failed_fsync_of_a_load(make_cluster, error):
     """There is no power loss, which would undo the last renames."""
     cluster = make_cluster(1)
     [node_disk] = attach_disks(cluster).values()
@@ -89,11 +91,16 @@ def test_node_restarts_after_a_failed_fsync_of_a_load(make_cluster):
     stored = 0
     assert try_load(node, stored)
     for number in itertools.count(1):
-        node_disk.fail_fsync(number)
+        node_disk.fail_fsync(number, error)
         is_acknowledged = try_load(node, number)
         node_disk.fail_fsync(0)
         if len(find_failed_paths(node)) < number:
             break
+        if error == errno.ENOSPC and find_failed_paths(node)[-1] == "db/current.new":
+            # The file is not in use yet, so the node can write it again.
+            wait_for(
+                lambda number=number: node.query("SELECT value FROM t", level="none") == [[number]], "the load's retry"
+            )
         node.terminate()
         node.start().wait_ready()
         [[value]] = node.query("SELECT value FROM t", level="strong")

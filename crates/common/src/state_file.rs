@@ -83,7 +83,7 @@ impl StateFileFormat {
         // Open the directory first, so that only its fsync can fail after the rename.
         let dir_path = parent_dir(path);
         let dir = File::open(dir_path).map_err(Error::io("write", path))?;
-        self.write_and_rename(path, record, sync)?;
+        self.write_and_rename(path, record, sync_temporary_file)?;
         sync(&dir, dir_path)
     }
 
@@ -197,6 +197,19 @@ fn sync(file: &File, path: &Path) -> Result<(), Error> {
         what: format!("fsync {}", path.display()),
         source,
     })
+}
+
+/// Like [`sync`], but reports a full disk as an [`Error::Io`]. Some file systems detect that condition only in an fsync,
+/// and the next attempt writes the whole file again.
+fn sync_temporary_file(file: &File, path: &Path) -> Result<(), Error> {
+    match sync(file, path) {
+        Err(Error::Fsync { what, source })
+            if matches!(source.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) =>
+        {
+            Err(Error::Io { what, source })
+        }
+        result => result,
+    }
 }
 
 impl Error {

@@ -94,11 +94,11 @@ class Disk:
         disk.root, disk.shadow = pathlib.Path(root), pathlib.Path(shadow)
         return disk
 
-    def fail_fsync(self, number):
-        """Makes one of the process's next fsyncs fail with EIO. 1 means the next one, and 0 none."""
+    def fail_fsync(self, number, error=errno.EIO):
+        """Makes one of the process's next fsyncs fail with `error`. 1 means the next one, and 0 none."""
         with self.faults.open("r+b") as faults:
             # faults.c defines the fields.
-            faults.write(struct.pack("=IIII", 0, number, 0, errno.EIO))
+            faults.write(struct.pack("=IIII", 0, number, 0, error))
 
     def cut(self, mode="drop", seed=0):
         """Replaces the directory with its contents after a power loss. Returns the numbers of bytes lost and kept."""
