@@ -246,6 +246,8 @@ pub fn hide_secrets(mut message: String, args: &[String]) -> String {
     for value in args.iter().flat_map(|arg| possible_values(arg)) {
         let has_password = value.rsplit_once('@').is_some_and(|(user, _)| user.contains(':'));
         if (has_password || value.contains("authToken=")) && !value.replace(", ", ",").contains(char::is_whitespace) {
+            // A quoted value may contain escape sequences.
+            message = message.replace(&format!("{value:?}"), "\"[redacted]\"");
             message = message.replace(value, "[redacted]");
         }
     }

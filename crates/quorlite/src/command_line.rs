@@ -98,7 +98,7 @@ pub fn run_subcommand(args: &[String], url: Option<&str>) -> anyhow::Result<Exit
         Some(Command::Backup(arguments)) => recovery::run_backup_command(&arguments),
         Some(Command::Bench(arguments)) => bench::main(&arguments),
         Some(Command::Deploy(arguments)) => deploy::run_deploy_command(&arguments),
-        Some(Command::Doctor(arguments)) => Ok(doctor::main(&arguments)),
+        Some(Command::Doctor(arguments)) => Ok(doctor::main(&arguments, &args)),
         Some(Command::Generate(arguments)) => {
             let command = CommandLine::command().long_about(PURPOSE);
             let script = arguments.run(command.after_long_help(shell::manual_text()))?;

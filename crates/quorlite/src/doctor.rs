@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use client::{is_expired_certificate_error, is_tls_error};
 use common::responses::activity::{Health, HealthReport, Problem};
 
-use crate::arguments::ConnectionArguments;
+use crate::arguments::{ConnectionArguments, hide_secrets};
 use crate::client::{ApiClient, ClientError, Member, OutgoingRequest, StatusCode};
 use crate::doctor::statistics::list_statistics_notes;
 use crate::output::text::replace_control_chars;
@@ -35,12 +35,12 @@ pub struct DoctorArguments {
     connection: ConnectionArguments,
 }
 
-/// Runs `quorlite doctor`.
-pub fn main(arguments: &DoctorArguments) -> ExitCode {
+/// Runs `quorlite doctor`. `args` is the command line, whose secrets must not appear in an error.
+pub fn main(arguments: &DoctorArguments, args: &[String]) -> ExitCode {
     match fetch_and_print_report(arguments) {
         Ok(health) => ExitCode::from(health as u8),
         Err(error) => {
-            let _ = writeln!(io::stderr(), "Error: {error:#}");
+            let _ = writeln!(io::stderr(), "Error: {}", hide_secrets(format!("{error:#}"), args));
             ExitCode::from(EXIT_UNKNOWN)
         }
     }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use clap::{CommandFactory as _, Parser};
 use client::{ClientSettings, ClientTlsOptions};
 
-use crate::arguments::{allow_boolean_value, parse_endpoints};
+use crate::arguments::{allow_boolean_value, hide_secrets, parse_endpoints};
 use crate::client::{ApiClient, ClientError, OutgoingRequest, Upload};
 
 /// Send the same statement repeatedly, one request at a time.
@@ -60,7 +60,14 @@ const RQBENCH_TIMEOUT: Duration = Duration::from_secs(60);
 ///
 /// Fails if the HTTP client cannot be created or stdout is closed.
 pub fn main(args: &[String]) -> anyhow::Result<ExitCode> {
-    let arguments = RqbenchArguments::parse_from(args);
+    let arguments = match RqbenchArguments::try_parse_from(args) {
+        Ok(arguments) => arguments,
+        Err(error) if error.use_stderr() => {
+            write!(io::stderr(), "{}", hide_secrets(error.to_string(), args))?;
+            return Ok(ExitCode::from(2));
+        }
+        Err(help) => help.exit(),
+    };
     let Some(sql) = arguments.sql.first() else {
         write!(io::stderr(), "{}", RqbenchArguments::command().render_help())?;
         return Ok(ExitCode::FAILURE);

@@ -131,7 +131,7 @@ pub fn main(name: ProgramName, command: clap::Command, args: &[String]) -> ExitC
         Err(error) => format_usage_error(&error),
         Ok(options) if options.is_version => return exit_code(print_and_flush(&version_text()).is_err()),
         Ok(mut options) => match options.apply_positional(name).and_then(|()| options.client_settings()) {
-            Ok(settings) => return run(name, &options, settings),
+            Ok(settings) => return run(name, &options, settings, args),
             Err(error) => error.0,
         },
     };
@@ -154,13 +154,13 @@ fn format_usage_error(error: &clap::Error) -> String {
     message.unwrap_or_default().replace("\n ", "")
 }
 
-fn run(name: ProgramName, options: &ShellArguments, settings: ClientSettings) -> ExitCode {
+fn run(name: ProgramName, options: &ShellArguments, settings: ClientSettings, args: &[String]) -> ExitCode {
     let source = match (options.statements.is_empty(), io::stdin().is_terminal(), name) {
         (true, true, _) => InputSource::Terminal,
         (true, false, ProgramName::Rqlite) => InputSource::LineMode,
         _ => InputSource::Script,
     };
-    match run_session(name, source, options, settings) {
+    match run_session(name, source, options, settings).map_err(|error| hide_secrets(error.to_string(), args)) {
         Ok(has_failed) => exit_code(has_failed),
         // For compatibility with rqlite's shell, print the error to stdout and exit with code 0.
         Err(error) if name == ProgramName::Rqlite && source != InputSource::Script => {

@@ -37,7 +37,11 @@ fn errors_do_not_quote_a_misplaced_address_with_a_secret() {
         "proxy ada:s3cret@db1:4001",
         "doctor ada:s3cret@db1:4001",
         "ada:s3cret@db1:4001",
+        r#"ada:"s3cret"@db1:4001"#,
         "--token-file https://:s3cret@db1:4001",
+        "-s https -c https://:s3cret@db1:4001",
+        "doctor --token-file https://:s3cret@db1:4001",
+        "bench --rqbench -n https://:s3cret@db1:4001 x",
     ] {
         let output = run_quorlite(line);
         let error = String::from_utf8_lossy(&output.stderr);
