@@ -112,6 +112,7 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
     recovery::reconcile(&config.dir, identity.id(), &log, &executor, &applied).await?;
     let identity = recover_cluster(identity, &database_recovery, &applied, &config, &environment).await?;
     check_last_copy(&identity, &database_recovery, &applied, &config)?;
+    remove_leftover_loads(&executor, &health).await?;
     let committed_at_start = log.status().committed.map_or(0, |at| at.index);
     let consensus = Consensus::start(RaftParts {
         config: &config,
@@ -308,6 +309,16 @@ fn resume_loads(
         database_recovery.health.quarantine.enter(generation, reason);
     }
     Ok(loads)
+}
+
+/// Deletes the staging files that the database does not need. This must precede the start of Raft, because a snapshot
+/// transfer may write to the same files. A quarantined node deletes nothing until it has installed a snapshot.
+async fn remove_leftover_loads(executor: &Executor, health: &ReplicaHealth) -> Result<(), Error> {
+    if !health.is_quarantined() {
+        let removed = executor.run(Applier::remove_obsolete_loads).await;
+        removed.map_err(Error::io("could not delete the files of finished loads"))??;
+    }
+    Ok(())
 }
 
 /// Injects a fault for the simulator: rewinds the applied index so that the last entry is applied twice. Requires that

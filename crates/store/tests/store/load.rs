@@ -8,6 +8,7 @@ use std::path::Path;
 use bytes::Bytes;
 use protocol::entry::{LoadChunk, LoadFormat};
 use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, ReadLevel, WriteReply};
+use sqlite::transfer::staging::staging_path;
 use sqlite::{JournalMode, QueryCancelToken};
 use store::error::MembershipError;
 use store::member::{Leadership, MemberKind};
@@ -563,6 +564,17 @@ async fn concurrently_finished_load_is_applied_once() {
         assert_eq!(errors.iter().filter(|error| error.is_none()).count(), 1, "{errors:?}");
         execute_ok(&leader, &["INSERT INTO u(v) VALUES('goes on')"]).await;
     }
+}
+
+/// An interrupted snapshot transfer leaves a staging file behind, and the next transfer writes to the same path. A
+/// cleanup during that transfer would delete chunks that the snapshot's database needs.
+#[tokio::test(flavor = "multi_thread")]
+async fn leftover_staging_file_is_deleted_before_the_node_can_receive_a_snapshot() {
+    let mut cluster = Cluster::form(&["a"]).await;
+    execute_ok(&cluster.leader().await, &["CREATE TABLE t(a)"]).await;
+    let leftover = staging_path(&cluster.dirs[0].path().join("db"), 7);
+    run_while_node_is_stopped(&mut cluster, 0, || std::fs::write(&leftover, "chunk").expect("written")).await;
+    assert!(!leftover.exists());
 }
 
 /// Simulates a power failure that loses the unsynced parts of the log and the staged file, while SQLite's WAL happens
