@@ -9,8 +9,10 @@ Requires root, micromamba and Debian's package repository. harness/sandbox.py is
 import contextlib
 import os
 import pathlib
+import re
 import shutil
 import sqlite3
+import subprocess
 import time
 
 import pytest
@@ -26,13 +28,12 @@ pytestmark = pytest.mark.containers
 
 DEBIAN_PACKAGES = ("docker.io", "iptables", "iproute2", "curl")
 FIRST_ROW = """quorlite -e "CREATE TABLE pet(nick TEXT)" -e "INSERT INTO pet VALUES('Momo')" """
-UNDO_CASCADE = """
-quorlite -e "CREATE TABLE owner(id INTEGER PRIMARY KEY)" -e "CREATE TABLE pet(id REFERENCES owner ON DELETE CASCADE)"
-quorlite -e "INSERT INTO owner VALUES(1)" -e "INSERT INTO pet VALUES(1)"
+DELETE_WITH_CASCADE = """
+quorlite -e "CREATE TABLE orders(id INTEGER PRIMARY KEY)" -e "CREATE TABLE pet(id REFERENCES orders ON DELETE CASCADE)"
+quorlite -e "INSERT INTO orders VALUES(1)" -e "INSERT INTO pet VALUES(1)"
 quorlite backup now
-quorlite -e "DELETE FROM owner"
+quorlite -e "DELETE FROM orders"
 test "$(quorlite --csv -e "SELECT count(*) FROM pet" | tail -n 1)" = 0
-quorlite undo --yes "$(quorlite backup search "DELETE FROM" | awk '/DELETE FROM/ { print $1 }')"
 """
 # The smallest Compose file that works for rqlite: no volume and no stable host name.
 MINIMAL_COMPOSE = 'services: {quorlite: {image: "quorlite:latest", ports: ["127.0.0.1:4001:4001"]}}'
@@ -40,6 +41,7 @@ MINIMAL_COMPOSE = 'services: {quorlite: {image: "quorlite:latest", ports: ["127.
 CLUSTER_PORTS = (4001, 4011, 4021)
 DOCKER_STOP_TIMEOUT_S = 10
 PAGE = ROOT / "docs/operations/docker.md"
+RUNBOOK = ROOT / "docs/operations/disaster-recovery.md"
 TEST_NODE_PORT = 14001
 
 
@@ -112,9 +114,12 @@ def check_single_node(file):
 
 def check_undo():
     """Checks that the single node enforces foreign keys, and has the log archive that an undo needs."""
+    (open_shell,) = re.findall(r"open a shell in the container with `(.*?)`", PAGE.read_text())
+    steps = "".join(commands for commands, _ in find_section_blocks(RUNBOOK.read_text(), "Undo a bad DELETE or UPDATE"))
     with Project(ROOT / "deploy/compose.yaml") as project:
         fetch("localhost:4001/readyz")
-        project.run_script("quorlite", UNDO_CASCADE)
+        project.run_script("quorlite", DELETE_WITH_CASCADE)
+        subprocess.run(open_shell, shell=True, input=f"set -e\n{steps}", text=True, cwd=ROOT, check=True)
         check_row(4001)
     print("compose.yaml: undid a cascading delete")
 
