@@ -1,7 +1,7 @@
 # Builds the image from source using only Docker: docker build -f deploy/image/Dockerfile -t quorlite .
 # This image is for your own use. To distribute an image, use the smaller one from scripts/package, which contains the
 # license notices.
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /source
 COPY . .
 RUN cargo build --locked --release --package quorlited --package quorlite \

@@ -18,7 +18,6 @@
 
 mod own_location;
 
-use std::convert::Infallible;
 use std::fs::File;
 use std::io;
 use std::io::{ErrorKind, Seek};
@@ -383,7 +382,7 @@ async fn download_database(config: &AutoRestore, node: &Node) -> Result<FetchedD
     let fetched = tokio::select! {
         biased;
         fetched = building => fetched,
-        never = forward_progress(config, node, &progress, &watchdog) => match never {},
+        never = forward_progress(config, node, &progress, &watchdog) => never,
     };
     if fetched.is_ok() {
         let received = destination.received_bytes.load(Relaxed) - received_before;
@@ -396,7 +395,7 @@ async fn download_database(config: &AutoRestore, node: &Node) -> Result<FetchedD
 }
 
 /// Updates the node's job, and restarts the timer of `watchdog` whenever data has arrived from the storage.
-async fn forward_progress(config: &AutoRestore, node: &Node, progress: &Progress, watchdog: &Watchdog) -> Infallible {
+async fn forward_progress(config: &AutoRestore, node: &Node, progress: &Progress, watchdog: &Watchdog) -> ! {
     let received_bytes = &config.repository.destination.received_bytes;
     let job = node.monitor().begin_job(JobKind::Restore);
     loop {

@@ -116,7 +116,7 @@ impl Scheduler {
     pub async fn run(self, stop: watch::Receiver<()>) {
         tokio::select! {
             () = self.lead_or_follow(stop) => {}
-            never = self.sharing.run(self.node(), &self.config.repository.destination) => match never {},
+            never = self.sharing.run(self.node(), &self.config.repository.destination) => never,
         }
     }
 

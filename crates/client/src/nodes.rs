@@ -12,7 +12,6 @@
 //! whose host name takes 5 s to resolve exceeds the connect timeout once, and then gets [`SLOW_CONNECT_TIMEOUT`].
 
 use std::collections::{HashMap, HashSet};
-use std::convert::Infallible;
 use std::pin::pin;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
@@ -386,7 +385,7 @@ impl NodePool {
     }
 
     /// Checks the health of the nodes and refreshes the membership in a loop. Reports changes to `log`.
-    pub async fn monitor(&self, log: impl Fn(&str)) -> Infallible {
+    pub async fn monitor(&self, log: impl Fn(&str)) -> ! {
         // Record the first results in the configured order, which selects the first node that is ready.
         let hosts = self.hosts();
         let checks = hosts
@@ -441,7 +440,7 @@ impl NodePool {
         }
     }
 
-    async fn run_discovery(&self, log: impl Fn(&str)) -> Infallible {
+    async fn run_discovery(&self, log: impl Fn(&str)) -> ! {
         let mut next_discovery = Instant::now();
         let mut last_report = Vec::new();
         let mut last_status = String::new();
@@ -516,7 +515,7 @@ impl NodePool {
 
     /// Checks each node independently of the others. By the time that the check of a frozen leader times out, the nodes
     /// that have elected its successor are therefore already known to be ready.
-    async fn run_health_checks(&self) -> Infallible {
+    async fn run_health_checks(&self) -> ! {
         let mut checks = FuturesUnordered::new();
         let mut pending_hosts = HashSet::<String>::new();
         let mut interval = tokio::time::interval(HEALTH_CHECK_INTERVAL);

@@ -14,7 +14,6 @@
 //! A removed node does not rejoin automatically, because an operator may have removed it on purpose. For the
 //! exception, see [`crate::rejoin`].
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -69,7 +68,7 @@ struct Diagnosis {
 
 impl LeaderWatch {
     /// Runs until it is dropped.
-    pub async fn run(&self, phase: FormationPhase) -> Infallible {
+    pub async fn run(&self, phase: FormationPhase) -> ! {
         let reporter = self.node.monitor().problems().add_reporter();
         let search = &self.search_status;
         let mut last_check = Instant::now();

@@ -10,7 +10,6 @@
 //!                                                          └─ no ───► stay out
 //! ```
 
-use std::convert::Infallible;
 use std::time::{Duration, SystemTime};
 
 use futures_util::StreamExt;
@@ -56,9 +55,9 @@ struct Removal {
 
 impl ReplicaRejoin {
     /// Runs until it is dropped. Does nothing on a voter, or without `-join` or discovery.
-    pub async fn run(&self) -> Infallible {
+    pub async fn run(&self) -> ! {
         if self.formation.is_voter || matches!(self.plan, FormationPlan::Resume) {
-            return std::future::pending().await;
+            std::future::pending::<!>().await;
         }
         let node = &self.formation.node;
         let reporter = node.monitor().problems().add_reporter();

@@ -2,7 +2,6 @@
 //! charts.
 
 use std::collections::VecDeque;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -88,7 +87,7 @@ impl MetricsHistory {
     }
 
     /// Records a sample every [`SAMPLE_INTERVAL`] until the returned future is dropped.
-    pub async fn sample_periodically(self: Arc<Self>) -> Infallible {
+    pub async fn sample_periodically(self: Arc<Self>) -> ! {
         let mut ticks = tokio::time::interval(SAMPLE_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         loop {

@@ -21,7 +21,6 @@
 //! It does not wait for a request that needs no login, such as `/readyz`, because the revoked client can send those
 //! too.
 
-use std::convert::Infallible;
 use std::future::pending;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
@@ -134,9 +133,9 @@ impl PortLogins {
     }
 
     /// Drains and closes the connections of revoked logins, and never returns.
-    pub(crate) async fn close_revoked_connections(self: Arc<Self>) -> Infallible {
+    pub(crate) async fn close_revoked_connections(self: Arc<Self>) -> ! {
         if !self.access.is_enabled() {
-            return pending().await;
+            pending::<!>().await;
         }
         loop {
             sleep(CHECK_INTERVAL).await;

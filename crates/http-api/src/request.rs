@@ -93,6 +93,7 @@ pub struct ApiRequest {
     pub memory: Reservation,
 }
 
+#[expect(clippy::result_large_err, reason = "the error is the response itself")]
 impl ApiRequest {
     /// Returns the path and query string as they were received.
     pub fn target(&self) -> &str {
@@ -163,6 +164,7 @@ impl ApiRequest {
     }
 }
 
+#[expect(clippy::result_large_err, reason = "the error is the response itself")]
 async fn receive_or_discard_body(
     body: &mut RequestBody,
     declared_length: Option<u64>,
@@ -186,6 +188,7 @@ async fn receive_or_discard_body(
     received
 }
 
+#[expect(clippy::result_large_err, reason = "the error is the response itself")]
 async fn receive_body(
     body: &mut RequestBody,
     declared_length: Option<u64>,

@@ -7,7 +7,6 @@
 //! On shutdown, the listener stops accepting connections and closes idle ones. Requests in progress may finish; the
 //! caller limits how long this takes by dropping the [`HttpListener::serve`] future.
 
-use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::{Pin, pin};
@@ -146,9 +145,9 @@ impl HttpListener {
             let accepted = tokio::select! {
                 accepted = self.socket.accept() => accepted,
                 Some(_) = connections.join_next() => continue,
-                never = &mut sampling => match never {},
-                never = &mut sweeping => match never {},
-                never = &mut revoking => match never {},
+                never = &mut sampling => never,
+                never = &mut sweeping => never,
+                never = &mut revoking => never,
                 // Nothing is ever sent on this channel; `changed` returns when the sender is dropped.
                 _ = stop.changed() => break,
             };
@@ -345,7 +344,7 @@ const CORS_RESPONSE_HEADERS: &str = "X-Quorlite-Cluster-Id, X-Quorlite-Durable, 
 fn handle_request(
     context: &ConnectionContext,
     request: Request<Incoming>,
-) -> BoxFuture<'static, Result<Response<ResponseBody>, Infallible>> {
+) -> BoxFuture<'static, Result<Response<ResponseBody>, !>> {
     let state = Arc::clone(&context.state);
     let connection_state = &context.connection_state;
     let allow_origin = cross_site::allow_origin_header(&state.options, request.headers().get(ORIGIN));
@@ -582,7 +581,7 @@ async fn serve_http2<S>(
     let stream = MonitoredStream::new(stream, slot);
     let limiter = StreamLimiter::new(streams);
     let service = service_fn(
-        move |request| -> BoxFuture<'static, Result<Response<ResponseBody>, Infallible>> {
+        move |request| -> BoxFuture<'static, Result<Response<ResponseBody>, !>> {
             let Some(permit) = limiter.admit() else {
                 // The response has no body, because a client could keep a body in memory by not opening its flow
                 // control window.
@@ -637,7 +636,7 @@ async fn reject_plain_http(socket: TcpStream) {
         response
             .headers_mut()
             .insert(CONTENT_TYPE, HeaderValue::from_static(TEXT_CONTENT_TYPE));
-        Ok::<_, Infallible>(response)
+        Ok::<_, !>(response)
     });
     let served = http1::Builder::new()
         .timer(TokioTimer::new())

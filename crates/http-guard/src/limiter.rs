@@ -16,7 +16,6 @@
 
 use std::cmp::Reverse;
 use std::collections::HashMap;
-use std::convert::Infallible;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
@@ -115,7 +114,7 @@ impl ConnectionLimiter {
 
     /// Aborts stalled connections once per second, and never returns. This task also advances the clock that connection
     /// deadlines use, and logs a periodic warning if connections have been rejected.
-    pub async fn sweep_stalled_connections(self: Arc<Self>) -> Infallible {
+    pub async fn sweep_stalled_connections(self: Arc<Self>) -> ! {
         let mut seconds = interval(Duration::from_secs(1));
         loop {
             seconds.tick().await;

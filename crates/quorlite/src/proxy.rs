@@ -84,7 +84,7 @@ pub fn main(arguments: &ProxyArguments) -> anyhow::Result<ExitCode> {
             Ok(ExitCode::SUCCESS)
         };
         tokio::select! {
-            never = nodes.monitor(log) => match never {},
+            never = nodes.monitor(log) => never,
             served = serving => served,
         }
     })

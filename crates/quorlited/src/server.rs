@@ -20,7 +20,6 @@
 //! * Draining and the transfer share one `DrainBudget`, and closing the store has its own timeout. With the default
 //!   flags, a node exits within 8 seconds, before Docker kills it.
 
-use std::convert::Infallible;
 use std::fmt::Display;
 use std::fs::Permissions;
 use std::io;
@@ -366,7 +365,7 @@ impl RunningServer {
         // A replica learns the cluster ID together with the database.
         let can_serve_offline = !formation.is_voter && self.node.membership().cluster_id() != 0;
         tokio::select! {
-            never = report_offline_start(), if can_serve_offline => match never {},
+            never = report_offline_start(), if can_serve_offline => never,
             joined = join.run(formation) => if let Err(error) = joined {
                 return StopReason::Failed(error_with_causes(error));
             },
@@ -377,7 +376,7 @@ impl RunningServer {
                 None => StopReason::Failed(interrupted_error(name)),
             },
             reason = self.node.wait_stopped() => return reason.into(),
-            never = leader_watch.run(FormationPhase::Searching) => match never {},
+            never = leader_watch.run(FormationPhase::Searching) => never,
         }
         info!(
             url = config.service.api_url,
@@ -389,14 +388,14 @@ impl RunningServer {
         tokio::select! {
             name = signals.next() => StopReason::Signal(name),
             reason = self.node.wait_stopped() => reason.into(),
-            never = leader_watch.run(FormationPhase::Finished) => match never {},
-            never = rejoin.run() => match never {},
-            never = self.print_url_when_ready(&config.service.api_url), if config.is_ephemeral => match never {},
+            never = leader_watch.run(FormationPhase::Finished) => never,
+            never = rejoin.run() => never,
+            never = self.print_url_when_ready(&config.service.api_url), if config.is_ephemeral => never,
         }
     }
 
     /// Waits until the node accepts writes, and then prints its URL for the program that started the node.
-    async fn print_url_when_ready(&self, url: &str) -> Infallible {
+    async fn print_url_when_ready(&self, url: &str) -> ! {
         let is_ready = || self.node.is_leader(Leadership::Current) && self.node.status().ready;
         while !is_ready() || self.node.writer().check_not_restoring().is_err() {
             tokio::time::sleep(READY_POLL_INTERVAL).await;
@@ -516,7 +515,7 @@ impl RunningServer {
 
 /// Completes the startup of a read replica that is still searching for its cluster, so that systemd can start the units
 /// that read from it.
-async fn report_offline_start() -> Infallible {
+async fn report_offline_start() -> ! {
     tokio::time::sleep(OFFLINE_START_DELAY).await;
     info!("this read replica has not reached its cluster yet; serving reads at level none");
     process::notify_systemd(ServiceState::Ready);

@@ -9,7 +9,6 @@
 //! * Shortly before the timeout, the other writes on this node are canceled, so that their clients learn that the
 //!   writes had no effect.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout_at};
@@ -35,14 +34,14 @@ impl Service {
         tokio::select! {
             biased;
             drained = timeout_at(deadline, drained) => drained.is_ok(),
-            never = self.expedite_queue_after(timeout / 10, deadline) => match never {},
-            never = self.cancel_writes_after(timeout / 5 * 4) => match never {},
+            never = self.expedite_queue_after(timeout / 10, deadline) => never,
+            never = self.cancel_writes_after(timeout / 5 * 4) => never,
         }
     }
 
     /// After `delay`, keeps requesting that the leader expedite the queued writes. The request is repeated because the
     /// leader may change, and because the limit on the execution time shrinks as `deadline` approaches.
-    async fn expedite_queue_after(&self, delay: Duration, deadline: Instant) -> Infallible {
+    async fn expedite_queue_after(&self, delay: Duration, deadline: Instant) -> ! {
         sleep(delay).await;
         loop {
             let unfinished_count = self.queue().unfinished_count();
@@ -68,7 +67,7 @@ impl Service {
     }
 
     /// After `delay`, keeps canceling the writes on this node whose clients are still waiting for a response.
-    async fn cancel_writes_after(&self, delay: Duration) -> Infallible {
+    async fn cancel_writes_after(&self, delay: Duration) -> ! {
         sleep(delay).await;
         loop {
             for write in self.node().proposal_queue().active_writes() {

@@ -230,7 +230,7 @@ impl Pause<'_> {
             committed = commit_setting(self.node, WriteMode::Paused, self.timeout) => {
                 committed.map_err(|error| error.to_string())?
             }
-            never = self.members.keep_draining() => match never {},
+            never = self.members.keep_draining() => never,
         };
         self.members.complete(PauseStep::Apply, index).await?;
         Ok(index)

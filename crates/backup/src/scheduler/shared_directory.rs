@@ -5,7 +5,6 @@
 //! includes it in its health report. A voter that does not find that number reports a problem. Unlike a permanent ID,
 //! the probe also distinguishes a directory from a copy of it.
 
-use std::convert::Infallible;
 use std::time::Duration;
 use std::{fs, io};
 
@@ -33,9 +32,9 @@ impl SharingCheck {
     }
 
     /// Runs until it is dropped. Does nothing for a bucket, or without other voters.
-    pub(super) async fn run(&self, node: &Node, destination: &Destination) -> Infallible {
+    pub(super) async fn run(&self, node: &Node, destination: &Destination) -> ! {
         let Some(directory) = destination.directory() else {
-            return std::future::pending().await;
+            std::future::pending::<!>().await;
         };
         let file = ProbeFile {
             directory,

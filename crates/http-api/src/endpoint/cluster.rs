@@ -223,6 +223,7 @@ async fn handle_step_down(request: &mut ApiRequest, service: &Service) -> Handle
 
 /// Reads the ID of the desired new leader from the body. Returns an empty string if the client did not name a node, in
 /// which case any suitable node may become the leader.
+#[expect(clippy::result_large_err, reason = "the error is the response itself")]
 async fn read_step_down_target(request: &mut ApiRequest) -> Result<String, ApiResponse> {
     let is_json = request.header(CONTENT_TYPE) == Some("application/json");
     let body = request.read_short_body().await?;

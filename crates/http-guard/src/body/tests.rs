@@ -1,6 +1,5 @@
 //! Tests how request bodies end: normally, with a reset, or with the stall timeout.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -67,7 +66,7 @@ async fn read_http2_body_ending_with(last_frame: Vec<u8>) -> Result<(), BodyErro
     let (sender, mut requests) = mpsc::unbounded_channel();
     let service = service_fn(move |request: Request<Incoming>| {
         sender.send(request).unwrap();
-        std::future::pending::<Result<Response<Empty<Bytes>>, Infallible>>()
+        std::future::pending::<Result<Response<Empty<Bytes>>, !>>()
     });
     tokio::spawn(http2::Builder::new(TokioExecutor::new()).serve_connection(TokioIo::new(server), service));
     // The connection preface with an empty SETTINGS frame, and `POST https://h/` in HPACK.

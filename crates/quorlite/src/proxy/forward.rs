@@ -240,6 +240,7 @@ impl Forwarder {
 
     /// Makes one attempt, and selects the node for the next one if it fails. An error contains the response that the
     /// client receives if there is no further attempt.
+    #[expect(clippy::result_large_err, reason = "both variants contain a response")]
     async fn attempt(
         &self,
         host: &str,
@@ -363,7 +364,7 @@ impl Forwarder {
     fn stream_to_client(self: Arc<Self>, response: Response<NodeBody>) -> Response<ProxyBody> {
         response.map(|NodeBody { buffered, rest }| {
             let Some(rest) = rest else {
-                return Full::new(buffered).map_err(|never| match never {}).boxed_unsync();
+                return Full::new(buffered).map_err(|never| never).boxed_unsync();
             };
             let rest = stream::try_unfold((self, rest), |(forwarder, mut rest)| async move {
                 let (host, body) = &mut rest;

@@ -1,6 +1,5 @@
 //! Accepts client connections on a TCP port or a Unix socket.
 
-use std::convert::Infallible;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::os::unix::fs::FileTypeExt as _;
@@ -94,7 +93,7 @@ impl Listener {
             let accepted = tokio::select! {
                 () = &mut stopped => break,
                 Some(_) = connections.join_next() => continue,
-                never = &mut sweeping => match never {},
+                never = &mut sweeping => never,
                 accepted = self.accept() => accepted,
             };
             match accepted {
@@ -163,7 +162,7 @@ async fn serve_connection(
     let service = service_fn(move |request| {
         let forwarder = Arc::clone(&forwarder);
         let state = Arc::clone(&state);
-        async move { Ok::<_, Infallible>(forwarder.forward(request, &state).await) }
+        async move { Ok::<_, !>(forwarder.forward(request, &state).await) }
     });
     let mut connection = std::pin::pin!(
         configure_http1()

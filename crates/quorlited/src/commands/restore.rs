@@ -11,7 +11,6 @@
 //!
 //! Invariant: a node cannot mistake `DIR` for a valid data directory until the restore is complete and verified.
 
-use std::convert::Infallible;
 use std::fs::{self, File};
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
@@ -128,13 +127,13 @@ pub async fn run(arguments: RestoreArguments) -> anyhow::Result<()> {
     };
     let result = tokio::select! {
         result = work => result,
-        never = show_progress(&progress) => match never {},
+        never = show_progress(&progress) => never,
     };
     // The caller prints only the outermost message, so include the causes in it.
     result.map_err(|error| anyhow::anyhow!("{error:#}"))
 }
 
-async fn show_progress(progress: &Progress) -> Infallible {
+async fn show_progress(progress: &Progress) -> ! {
     loop {
         tokio::time::sleep(PROGRESS_INTERVAL).await;
         let text = match progress.stage() {

@@ -4,7 +4,6 @@
 //! it later computes another result for a write, and resyncs.
 
 use std::collections::BTreeSet;
-use std::convert::Infallible;
 use std::time::Duration;
 
 use auth::Permission;
@@ -227,7 +226,7 @@ impl<'s> Members<'s> {
     }
 
     /// Keeps the members' drains from expiring.
-    pub async fn keep_draining(&mut self) -> Infallible {
+    pub async fn keep_draining(&mut self) -> ! {
         loop {
             sleep(self.progress_timeout / 4).await;
             self.send_to_all(PauseStep::Drain, 0).await;

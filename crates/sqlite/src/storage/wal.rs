@@ -428,7 +428,7 @@ impl WalChecksum {
     /// 32-bit words.
     fn add(&mut self, bytes: &[u8]) {
         let (mut first, mut second) = self.halves;
-        for pair in bytes.chunks_exact(8) {
+        for pair in bytes.as_chunks::<8>().0 {
             let left = read_u32_be(pair, 0);
             let right = read_u32_be(pair, 4);
             let (left, right) = if self.is_big_endian {

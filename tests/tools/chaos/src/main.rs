@@ -57,7 +57,6 @@ fn start() -> Result<ExitCode> {
     }
 }
 
-#[expect(clippy::print_stderr, reason = "the only place that prints a fatal error")]
 fn report_error(error: &anyhow::Error) -> ExitCode {
     eprintln!("quorlite-chaos: {error:#}");
     ExitCode::from(2)

@@ -89,7 +89,7 @@ impl RouteFaults {
         let decrement = |left: u32| left.checked_sub(1);
         let should_flip = self
             .pending_bit_flips
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, decrement)
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, decrement)
             .is_ok();
         if should_flip {
             let index = rng.index(chunk.len());

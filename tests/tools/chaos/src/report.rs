@@ -181,7 +181,6 @@ fn seed_from_clock() -> u64 {
     since.map_or(1, |since| since.as_secs())
 }
 
-#[expect(clippy::print_stdout, reason = "the report is this program's output")]
 fn print_line(line: &str) {
     println!("{line}");
 }

@@ -2,7 +2,6 @@
 //!
 //! The server is not part of release builds, and implements only the requests that backups use. `test_buckets.py`
 //! tests against real servers.
-#![expect(clippy::expect_used, reason = "test helpers may panic to fail the test")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

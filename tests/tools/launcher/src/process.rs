@@ -174,10 +174,6 @@ impl ServerProcess {
 }
 
 impl Drop for ServerProcess {
-    #[expect(
-        clippy::print_stderr,
-        reason = "the test harness shows this output if the test fails"
-    )]
     fn drop(&mut self) {
         let _ = self.kill();
         if self.prints_log {

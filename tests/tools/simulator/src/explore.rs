@@ -291,7 +291,6 @@ impl SeedJob {
 }
 
 impl SeedResults {
-    #[expect(clippy::print_stdout, reason = "each seed's result is this program's output")]
     fn record_result(&mut self, job: &SeedJob, is_ok: bool, output: &str) {
         let is_same = job
             .first_summary
@@ -319,7 +318,6 @@ impl SeedResults {
     }
 
     /// Prints and returns the expected events that never occurred.
-    #[expect(clippy::print_stdout, reason = "the summary is this program's output")]
     fn report_missing_events(&self, options: ExploreOptions) -> Vec<&'static str> {
         if usize::try_from(self.ok).is_ok_and(|ok| ok < COVERAGE_SEEDS_MIN) {
             return Vec::new();
@@ -346,7 +344,6 @@ impl SeedResults {
         missing
     }
 
-    #[expect(clippy::print_stdout, reason = "each seed's result is this program's output")]
     fn record_timeout(&mut self, job: &SeedJob, limit: &str) {
         self.failed.push(job.seed);
         println!("seed {} FAILED: the simulation did not finish within {limit}", job.seed);
@@ -362,7 +359,6 @@ impl SeedResults {
         }
     }
 
-    #[expect(clippy::print_stdout, reason = "the summary is this program's output")]
     fn print_summary(&self, seeds: &Range<u64>, elapsed: Duration) {
         for (name, count) in &self.counts {
             println!("{count:>10} {name}");

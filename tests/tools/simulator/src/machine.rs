@@ -170,7 +170,6 @@ pub struct RunningNode {
 
 impl RunningNode {
     /// Returns the value of the node's counter `name`, which has no labels.
-    #[expect(clippy::expect_used, reason = "an unknown name is a bug in the simulator")]
     pub fn read_counter(&self, name: &str) -> u64 {
         self.node
             .metrics()

@@ -121,7 +121,6 @@ fn run_command() -> Result<ExitCode> {
     }
 }
 
-#[expect(clippy::print_stderr, reason = "the only place that reports a failed command")]
 fn print_error(error: &anyhow::Error) -> ExitCode {
     eprintln!("quorlite-sim: {error:#}");
     ExitCode::from(2)

@@ -121,7 +121,6 @@ pub fn create_scratch_dir() -> io::Result<TempDir> {
     tempfile::Builder::new().prefix("quorlite-sim-").tempdir_in(parent)
 }
 
-#[expect(clippy::print_stdout, reason = "the result is this program's output")]
 fn print_result(seed: u64, result: &RunResult) {
     let counts: Vec<String> = result
         .counts

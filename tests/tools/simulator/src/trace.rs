@@ -63,7 +63,6 @@ impl Trace {
     }
 
     /// Records a human-readable event.
-    #[expect(clippy::print_stdout, reason = "requested with --trace")]
     pub fn record_line(&self, source: &str, what: impl std::fmt::Display) {
         let now = self.now_us();
         let mut line = format!("{:>4}.{:03} {source:<4} ", now / 1_000_000, now / 1000 % 1000);

@@ -2,7 +2,6 @@
 
 use std::process::{Command, Output};
 
-#[expect(clippy::unwrap_used, reason = "the test should fail if the simulator cannot start")]
 fn run_simulator(args: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_quorlite-sim"))
         .args(args)

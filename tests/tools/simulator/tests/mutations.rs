@@ -8,7 +8,6 @@ use std::process::{Command, Output};
 /// The failure of a run in which a replica has computed another result than the leader, even in a second try.
 const BLOCKED: &str = "could not reproduce entry";
 
-#[expect(clippy::unwrap_used, reason = "the test should fail if the simulator cannot start")]
 fn run_simulator(args: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_quorlite-sim"))
         .args(args)

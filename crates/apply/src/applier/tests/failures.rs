@@ -54,7 +54,7 @@ impl SimulatedDisk {
             Some((what, suffix, action)) if what == operation && path.to_string_lossy().ends_with(suffix) => {
                 let spent = self
                     .successes_left
-                    .fetch_update(Relaxed, Relaxed, |remaining| remaining.checked_sub(1));
+                    .try_update(Relaxed, Relaxed, |remaining| remaining.checked_sub(1));
                 if spent.is_ok() { FaultAction::Proceed } else { action }
             }
             Some(_) | None => FaultAction::Proceed,

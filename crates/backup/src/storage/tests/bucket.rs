@@ -1,6 +1,5 @@
 //! Tests the S3 and Google Cloud Storage clients against the test bucket.
 
-use std::convert::Infallible;
 use std::io;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -253,7 +252,7 @@ async fn large_download_arrives_in_several_chunks() {
 
 /// Advances Tokio's paused clock no faster than real time, and lets the runtime handle I/O between steps. If the
 /// process stalls, the clock stalls too, so a timeout expires only if the peer really sends nothing.
-async fn run_clock_without_stalls() -> Infallible {
+async fn run_clock_without_stalls() -> ! {
     let step = Duration::from_millis(10);
     loop {
         // Tokio does not advance a paused clock automatically while a blocking task is running.
@@ -280,7 +279,7 @@ async fn slow_download_does_not_time_out_while_bytes_arrive() {
     let reading = async { tokio::join!(read(amazon), read(open_google_destination(&server, timeout))) };
     let (amazon, google) = tokio::select! {
         downloads = reading => downloads,
-        never = run_clock_without_stalls() => match never {},
+        never = run_clock_without_stalls() => never,
     };
     assert!(amazon.concat() == object.bytes && google.concat() == object.bytes);
 }

@@ -1,7 +1,5 @@
 //! Tests connection handling and graceful shutdown.
 
-use std::convert::Infallible;
-
 use bytes::Bytes;
 use futures_util::stream;
 use http_guard::stream::configure_http1;
@@ -55,7 +53,7 @@ async fn body_that_fails_at_once_is_truncated_after_the_head() {
     let service = service_fn(async |_| {
         let chunks = stream::iter([Ok(Bytes::from("rows")), Err(TruncatedBody::leader_lost())]);
         let payload = service::ResponseBody::Stream(Box::pin(chunks)).into();
-        Ok::<_, Infallible>(hyper::Response::new(ResponseBody::new(payload, None)))
+        Ok::<_, !>(hyper::Response::new(ResponseBody::new(payload, None)))
     });
     let (mut client, server) = tokio::io::duplex(4096);
     let request = Request::new("GET", "/db/query", "");

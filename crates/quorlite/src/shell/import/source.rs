@@ -409,7 +409,7 @@ fn make_line_error(path: &Path, line: u64, reason: &str) -> ClientError {
 const SAMPLE_BYTES: u64 = 1024 * 1024;
 
 /// Candidate separators, most common first.
-const SEPARATORS: [u8; 3] = [b',', b'\t', b';'];
+const SEPARATORS: [u8; 3] = *b",\t;";
 
 /// The dialect of a CSV or TSV file.
 ///

@@ -1,7 +1,6 @@
 //! A fake key-value store that implements the parts of the Consul and etcd APIs that discovery uses.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::Arc;
 
 use base64::Engine;
@@ -60,7 +59,7 @@ impl Drop for FakeKvStore {
     }
 }
 
-async fn handle_request(request: Request<Incoming>, keys: Arc<Keys>) -> Result<Response<Full<Bytes>>, Infallible> {
+async fn handle_request(request: Request<Incoming>, keys: Arc<Keys>) -> Result<Response<Full<Bytes>>, !> {
     let (head, body) = request.into_parts();
     let body = body.collect().await.unwrap().to_bytes();
     let header = |name: &str| head.headers.get(name).map(|value| value.to_str().unwrap().to_owned());

@@ -248,7 +248,6 @@ fn make_idempotency_key(key: &str, statements: &[Statement]) -> IdempotencyKey {
 }
 
 /// Converts the store's results to the form in which the workload examines them.
-#[expect(clippy::expect_used, reason = "a malformed reply is a bug, which must fail the seed")]
 pub(super) fn convert_results(results: &[StatementResult]) -> StatementResults {
     let convert_row = |row: &Row| {
         row.cells

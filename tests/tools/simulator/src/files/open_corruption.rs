@@ -50,10 +50,8 @@ impl PageFile {
                 .map(|page| page * BLOCK_BYTES)
                 .collect(),
             PageFile::Wal => {
-                let frames = content
-                    .get(WAL_HEADER_BYTES..)
-                    .unwrap_or_default()
-                    .chunks_exact(WAL_FRAME_BYTES);
+                let body = content.get(WAL_HEADER_BYTES..).unwrap_or_default();
+                let frames = body.as_chunks::<WAL_FRAME_BYTES>().0.iter();
                 // The frames after the current ones are from before the WAL restarted, and have other salts.
                 let count = frames.take_while(|frame| frame[8..16] == content[16..24]).count();
                 (0..count)

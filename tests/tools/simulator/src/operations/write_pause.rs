@@ -1,6 +1,5 @@
 //! Pauses and resumes writes while clients send them, and checks that no log has a SQL entry in between.
 
-use std::convert::Infallible;
 use std::time::Duration;
 
 use http_wire::Request;
@@ -33,7 +32,7 @@ pub async fn pause_and_resume(world: &World, rng: &mut SeededRng) {
     let paused = tokio::select! {
         biased;
         paused = set_writes(world, rng.index(world.machines.len()), "paused") => paused,
-        never = race_with_pause(world) => match never {},
+        never = race_with_pause(world) => never,
     };
     if let Some(index) = paused {
         world.counts.add("write pauses");
@@ -62,7 +61,7 @@ pub async fn set_writes(world: &World, machine: MachineId, value: &str) -> Optio
 }
 
 /// Submits writes while the leader is draining, so that some of them are queued behind the pause.
-async fn race_with_pause(world: &World) -> Infallible {
+async fn race_with_pause(world: &World) -> ! {
     let mut count = 0;
     while count < RACING_WRITES_MAX
         && let Some((_, RunningNode { node, .. })) = world.leader()

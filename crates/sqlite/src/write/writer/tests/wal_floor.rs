@@ -36,9 +36,8 @@ impl PageValidator {
         }
         let frames = floor[24] as usize | (floor[25] as usize) << 8;
         let number = (offset / PAGE_BYTES as u64 + 1) as u32;
-        let mut below = wal[WAL_HEADER_BYTES..]
-            .chunks_exact(FRAME_HEADER_BYTES + PAGE_BYTES)
-            .take(frames);
+        let (all_frames, _) = wal[WAL_HEADER_BYTES..].as_chunks::<{ FRAME_HEADER_BYTES + PAGE_BYTES }>();
+        let mut below = all_frames.iter().take(frames);
         let newest = below.rfind(|frame| frame[..4] == number.to_be_bytes());
         match newest {
             Some(frame) if &frame[FRAME_HEADER_BYTES..] == page => Ok(()),
