@@ -45,7 +45,8 @@ def build(directory):
     subprocess.run(
         [
             compiler,
-            "-std=gnu11",
+            # C23, in the spelling that Debian 12's GCC also accepts. The GitHub workflows use that compiler.
+            "-std=gnu2x",
             "-O2",
             "-Wall",
             "-Wextra",
