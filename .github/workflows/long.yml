@@ -25,7 +25,7 @@ jobs:
     # The `platforms` group builds the server for four targets, and `soak` has two tests of 30 minutes.
     timeout-minutes: ${{ (matrix.group == 'platforms' || matrix.group == 'soak') && 120 || 75 }}
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --cgroupns=host --init
     steps:
       - uses: actions/checkout@v4

@@ -52,7 +52,7 @@ jobs:
       attestations: write
     # The container image takes its libraries from the build host, which must therefore run Debian.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init
     steps:
       - uses: actions/checkout@v4
@@ -90,7 +90,7 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 60
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init
     steps:
       - uses: actions/checkout@v4
@@ -125,6 +125,7 @@ jobs:
       attestations: write
     steps:
       - uses: actions/checkout@v4
+      - uses: ./.github/actions/setup
       - run: helm lint --strict deploy/helm/quorlite
       - run: helm package deploy/helm/quorlite --destination target/chart
       - run: python3 -m pip wheel --no-deps --wheel-dir target/wheel ./clients/python

@@ -23,7 +23,8 @@ jobs:
       url: ${{ steps.deploy.outputs.page_url }}
     steps:
       - uses: actions/checkout@v4
-      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - uses: ./.github/actions/setup
+      - run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
       - run: scripts/install-test-env
       - name: Build the site and check its links
         run: target/venv/bin/pytest tests/docs/test_links.py

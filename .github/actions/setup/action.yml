@@ -1,5 +1,5 @@
 name: Set up the toolchains
-description: Installs versions of Go and Node.js that are newer than Debian's. .ci/run installs the remaining tools.
+description: Installs the toolchains that are newer than Debian's. .ci/run installs the remaining tools.
 runs:
   using: composite
   steps:
@@ -8,8 +8,23 @@ runs:
       shell: bash
     - uses: actions/setup-go@v5
       with:
-        go-version: "1.26"
+        go-version: "1.27"
         cache: false
     - uses: actions/setup-node@v4
       with:
-        node-version: "20"
+        node-version: "26"
+    - uses: actions/setup-python@v5
+      with:
+        python-version: "3.15"
+    - uses: actions/setup-java@v4
+      with:
+        distribution: temurin
+        java-version: "25"
+    - name: Install Maven
+      shell: bash
+      env:
+        MAVEN: apache-maven-3.10.3
+      run: |
+        url=https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/${MAVEN##*-}/$MAVEN-bin.tar.gz
+        curl --fail --silent --show-error "$url" | tar --extract --gzip --directory /opt
+        echo "/opt/$MAVEN/bin" >>"$GITHUB_PATH"
