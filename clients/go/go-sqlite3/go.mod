@@ -1,6 +1,6 @@
 module github.com/mattn/go-sqlite3
 
-go 1.24
+go 1.27.0
 
 require quorlite v0.0.0
 

@@ -82,7 +82,7 @@ func TestStandIn(t *testing.T) {
 	check(t, err)
 	dir := t.TempDir()
 	check(t, os.CopyFS(dir, os.DirFS("testdata/signup")))
-	script := "go mod init signup\ngo mod edit -require=github.com/mattn/go-sqlite3@v1.14.53\n" +
+	script := "go mod init signup\ngo mod edit -require=github.com/mattn/go-sqlite3@v1.14.58\n" +
 		strings.ReplaceAll(install, "/path/to/quorlite", clone) + "go run . " + testnode.Start(t).URL
 	wantOutput(t, dir, script, "registered\nalready registered\n")
 }

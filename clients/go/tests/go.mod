@@ -1,9 +1,10 @@
 module quorlite/tests
 
-go 1.26.0
+go 1.27.0
 
 require (
-	github.com/mattn/go-sqlite3 v1.14.53
+	// Later versions read a negative integer in a BOOLEAN column as true. The driver reads it as false.
+	github.com/mattn/go-sqlite3 v1.14.55
 	github.com/pressly/goose/v3 v3.30.2
 	gorm.io/driver/sqlite v1.6.0
 	gorm.io/gorm v1.31.2
@@ -16,7 +17,7 @@ require (
 	github.com/mfridman/interpolate v0.2.0 // indirect
 	go.uber.org/multierr v1.11.0 // indirect
 	golang.org/x/sync v0.25.0 // indirect
-	golang.org/x/text v0.44.0 // indirect
+	golang.org/x/text v0.45.0 // indirect
 )
 
 replace quorlite => ../

@@ -1,6 +1,6 @@
 module quorlite/tests/times
 
-go 1.24
+go 1.27.0
 
 require quorlite v0.0.0
 

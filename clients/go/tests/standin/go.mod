@@ -1,6 +1,6 @@
 module quorlite/tests/standin
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/mattn/go-sqlite3 v0.0.0
