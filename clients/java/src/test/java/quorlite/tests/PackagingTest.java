@@ -2,16 +2,11 @@ package quorlite.tests;
 
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import java.lang.management.ManagementFactory;
-import java.lang.management.ThreadInfo;
 import java.net.URISyntaxException;
 import java.nio.file.Path;
-import java.util.Arrays;
 import java.util.List;
-import java.util.concurrent.FutureTask;
 import java.util.jar.JarEntry;
 import java.util.jar.JarFile;
 import org.junit.jupiter.api.Test;
@@ -20,8 +15,6 @@ import quorlite.jdbc.QuorliteDriver;
 import quorlite.tests.programs.CountRows;
 import quorlite.tests.support.NodeFixture;
 import quorlite.tests.support.Programs;
-import quorlite.tests.support.Sql;
-import quorlite.tests.support.Wait;
 
 /** The jar works on the class path and on the module path, with and without xerial's sqlite-jdbc. */
 class PackagingTest extends NodeFixture {
@@ -54,26 +47,6 @@ class PackagingTest extends NodeFixture {
             assertEquals("1\n1", Programs.run(command), options.toString());
         }
         assertArrayEquals(new String[0], directory.toFile().list());
-    }
-
-    /** Before Java 24, a virtual thread is pinned to its carrier if it blocks while it holds a monitor. */
-    @Test
-    void holdsNoMonitorWhileItWaits() throws Exception {
-        Sql.update(other, "BEGIN IMMEDIATE; DELETE FROM t");
-        var write = new FutureTask<>(() -> Sql.update(connection, "INSERT INTO t (v) VALUES (1)"));
-        var writer = new Thread(write);
-        writer.start();
-        Wait.until(
-                "the writer has waited long enough for a health check",
-                () -> write.isDone() || relay.takeSent().contains("/readyz"));
-        ThreadInfo info =
-                ManagementFactory.getThreadMXBean().getThreadInfo(new long[] {writer.getId()}, true, false)[0];
-        Sql.update(other, "ROLLBACK");
-        assertEquals(1, write.get());
-
-        assertNotNull(info, "the write has not waited");
-        assertTrue(Arrays.toString(info.getStackTrace()).contains("HttpConnection.send"), info.toString());
-        assertEquals(List.of(), List.of(info.getLockedMonitors()));
     }
 
     private static String locate(Class<?> type) throws URISyntaxException {

@@ -38,14 +38,12 @@ final class RowDecoder {
     private static Object readTaggedValue(JsonParser parser) throws IOException {
         String tag = String.valueOf(parser.nextFieldName());
         parser.nextToken();
-        Object value =
-                switch (tag) {
-                    // A String cannot represent text that is not valid UTF-8.
-                    case "blob", "text" -> parser.getBinaryValue();
-                    case "real" ->
-                        parser.getText().startsWith("-") ? Double.NEGATIVE_INFINITY : Double.POSITIVE_INFINITY;
-                    default -> throw new IOException("received a value of the unknown type " + tag);
-                };
+        Object value = switch (tag) {
+            // A String cannot represent text that is not valid UTF-8.
+            case "blob", "text" -> parser.getBinaryValue();
+            case "real" -> parser.getText().startsWith("-") ? Double.NEGATIVE_INFINITY : Double.POSITIVE_INFINITY;
+            default -> throw new IOException("received a value of the unknown type " + tag);
+        };
         parser.nextToken();
         return value;
     }

@@ -58,11 +58,10 @@ record Failure(SqlState state, int errorCode, String message, boolean isTransact
     /** Converts an error that the server has reported. Its message starts with the most specific result code. */
     static Failure fromServer(ServerError error) {
         String name = error.extendedCode().isEmpty() ? error.code() : error.extendedCode();
-        String primary =
-                switch (name) {
-                    case "RESPONSE_TOO_LARGE" -> "TOOBIG";
-                    default -> name.startsWith("SQLITE_") ? name.split("_")[1] : "ERROR";
-                };
+        String primary = switch (name) {
+            case "RESPONSE_TOO_LARGE" -> "TOOBIG";
+            default -> name.startsWith("SQLITE_") ? name.split("_")[1] : "ERROR";
+        };
         SqlState state = error.code().equals("TRANSACTION_UNKNOWN") ? SqlState.OUTCOME_UNKNOWN : toState(name, primary);
         return new Failure(
                 state,

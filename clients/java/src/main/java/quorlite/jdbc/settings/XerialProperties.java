@@ -91,12 +91,11 @@ record XerialProperties(Map<String, String> values) {
             parameters.put(Parameter.TIMEOUT.key(), Double.toString(getInteger("busy_timeout") / 1000.0));
         }
         if (values.containsKey("transaction_mode")) {
-            String mode =
-                    switch (get("transaction_mode", "")) {
-                        case "deferred" -> "deferred";
-                        case "immediate", "exclusive" -> "immediate";
-                        default -> throw newInvalidException("transaction_mode", "deferred, immediate or exclusive");
-                    };
+            String mode = switch (get("transaction_mode", "")) {
+                case "deferred" -> "deferred";
+                case "immediate", "exclusive" -> "immediate";
+                default -> throw newInvalidException("transaction_mode", "deferred, immediate or exclusive");
+            };
             parameters.put(Parameter.BEGIN.key(), mode);
         }
         if (values.containsKey("date_class") || values.containsKey("date_precision")) {

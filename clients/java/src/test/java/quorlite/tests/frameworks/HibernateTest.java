@@ -82,8 +82,10 @@ class HibernateTest {
             try (SessionFactory factory = build(node.url(), Sample.class, "none")) {
                 var sample = new Sample();
                 factory.inTransaction(session -> session.persist(sample));
-                assertEquals(sample.values(), factory.fromTransaction(session -> session.find(Sample.class, sample.id)
-                        .values()));
+                assertEquals(
+                        sample.values(),
+                        factory.fromTransaction(
+                                session -> session.find(Sample.class, sample.id).values()));
             }
         }
     }

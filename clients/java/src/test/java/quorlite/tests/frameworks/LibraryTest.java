@@ -121,8 +121,9 @@ class LibraryTest extends NodeFixture {
                     .bind(1)
                     .bind(2)
                     .execute();
-            assertThrows(IntegrityConstraintViolationException.class, () -> outer.dsl()
-                    .transaction(nested -> {
+            assertThrows(
+                    IntegrityConstraintViolationException.class,
+                    () -> outer.dsl().transaction(nested -> {
                         nested.dsl().insertInto(table, value).values(3).execute();
                         nested.dsl().insertInto(table, value).values(1).execute();
                     }));
