@@ -212,7 +212,7 @@ class QuorliteStatement extends JdbcObject implements Statement {
     @Override
     public ResultSet getGeneratedKeys() throws SQLException {
         checkOpen();
-        boolean isCommitted = handle.call(Cancellation.never(), (session, unused) -> !session.isInTransaction());
+        boolean isCommitted = handle.call(Cancellation.never(), (session, _) -> !session.isInTransaction());
         try {
             GeneratedKeys keys = GeneratedKeys.collect(executed, results).confirm(handle::query);
             return new QuorliteResultSet(this, RowSource.of(keys.columns(), keys.rows()), 0, () -> {});
@@ -376,8 +376,7 @@ class QuorliteStatement extends JdbcObject implements Statement {
     public void clearWarnings() {}
 
     private static boolean mayReturnRows(List<BoundStatement> statements) {
-        return !statements.isEmpty()
-                && statements.get(statements.size() - 1).source().mayReturnRows();
+        return !statements.isEmpty() && statements.getLast().source().mayReturnRows();
     }
 
     private StatementResult runScript(List<BoundStatement> statements) throws SQLException {

@@ -27,7 +27,7 @@ final class SessionHandle {
     volatile Duration networkTimeout = Duration.ZERO;
 
     private final Session session;
-    /** Is held during I/O, where a monitor would pin a virtual thread to its carrier before Java 24. */
+    /** Serializes the use of the session. It is held during I/O. */
     private final ReentrantLock lock = new ReentrantLock();
 
     private final AtomicBoolean isClosed = new AtomicBoolean();
@@ -59,7 +59,7 @@ final class SessionHandle {
     }
 
     void run(Action action) throws SQLException {
-        call(newCancellation(Duration.ZERO), (unused, cancellation) -> {
+        call(newCancellation(Duration.ZERO), (_, cancellation) -> {
             action.run(session, cancellation);
             return null;
         });
@@ -68,7 +68,7 @@ final class SessionHandle {
     /** Runs a query that begins no transaction, but sees the changes of an open transaction. */
     List<Object[]> query(String sql, Object... arguments) throws SQLException {
         BoundStatement query = BoundStatement.of(sql, arguments);
-        return call(newCancellation(Duration.ZERO), (unused, cancellation) -> session.queryAll(query, cancellation));
+        return call(newCancellation(Duration.ZERO), (_, cancellation) -> session.queryAll(query, cancellation));
     }
 
     /** Returns whether every statement fails until the application rolls back. */

@@ -22,7 +22,7 @@ final class CatalogRows {
 
     /** Sets a column of the last row to a stored value. */
     CatalogRows set(String name, Object stored) {
-        rows.get(rows.size() - 1)[names.indexOf(name)] = stored;
+        rows.getLast()[names.indexOf(name)] = stored;
         return this;
     }
 

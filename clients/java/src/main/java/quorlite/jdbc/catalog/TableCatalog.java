@@ -92,7 +92,7 @@ public final class TableCatalog {
                 String escaped = ((String) table[0]).replaceAll("[\\\\%_]", "\\\\$0");
                 try {
                     columns.addAll(schema.query(COLUMNS, escaped, columnPattern));
-                } catch (SQLSyntaxErrorException ignored) {
+                } catch (SQLSyntaxErrorException _) {
                     // A view that does not compile, or a table whose module is missing, must not hide the others.
                 }
             }

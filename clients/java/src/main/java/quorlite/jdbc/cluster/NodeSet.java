@@ -13,8 +13,6 @@ import quorlite.jdbc.http.Address;
  *
  * <p>Any node accepts any request, but a follower forwards most requests to the leader, which costs a further round
  * trip. New work therefore goes to the leader if its address is known.
- *
- * <p>No method blocks, so holding the monitor does not pin a virtual thread.
  */
 final class NodeSet {
     /** How long a discovered node is excluded from failover if there seems to be no route to it. */
@@ -162,7 +160,7 @@ final class NodeSet {
             return List.of();
         }
         searchedAtNs = System.nanoTime();
-        searchIntervalNs = Math.min(Math.max(2 * searchIntervalNs, SEARCH_INTERVAL_MIN_NS), SEARCH_INTERVAL_MAX_NS);
+        searchIntervalNs = Math.clamp(2 * searchIntervalNs, SEARCH_INTERVAL_MIN_NS, SEARCH_INTERVAL_MAX_NS);
         // The selected node reports its role in its ordinary responses.
         return all().filter(node -> node != selected && !node.isSkipped() && mayFollow(node))
                 .toList();

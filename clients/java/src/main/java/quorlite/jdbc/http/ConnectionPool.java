@@ -65,6 +65,6 @@ public final class ConnectionPool {
     }
 
     private Deque<Idle> connectionsTo(Address address) {
-        return idleByAddress.computeIfAbsent(address, unused -> new LinkedBlockingDeque<>(IDLE_CONNECTIONS_MAX));
+        return idleByAddress.computeIfAbsent(address, _ -> new LinkedBlockingDeque<>(IDLE_CONNECTIONS_MAX));
     }
 }

@@ -52,7 +52,7 @@ public final class HttpConnection implements AutoCloseable {
     private final HttpSettings settings;
     private final Address address;
     private final DefaultBHttpClientConnection http = new DefaultBHttpClientConnection(
-            HTTP_CONFIG, null, null, null, null, null, unused -> new StrictResponseParser());
+            HTTP_CONFIG, null, null, null, null, null, _ -> new StrictResponseParser());
 
     private volatile SocketChannel channel;
     private volatile boolean isClosed;

@@ -36,7 +36,7 @@ public final class Connector {
 
     /** Returns the connector for the settings, without connecting. Call {@link #release} exactly once afterward. */
     public static Connector acquire(Settings settings) {
-        return IN_USE.compute(settings, (unused, existing) -> {
+        return IN_USE.compute(settings, (_, existing) -> {
             Connector connector = existing == null ? new Connector(settings) : existing;
             connector.users++;
             return connector;
@@ -45,7 +45,7 @@ public final class Connector {
 
     /** Closes the HTTP connections if the caller was the last user. */
     public void release() {
-        if (IN_USE.compute(settings, (unused, same) -> --users == 0 ? null : same) == null) {
+        if (IN_USE.compute(settings, (_, same) -> --users == 0 ? null : same) == null) {
             client.close();
         }
     }

@@ -67,8 +67,7 @@ public record SqlStatement(
     private static SqlStatement fromTokens(String sql, List<Token> tokens) throws SQLException {
         StatementKind kind = StatementKind.classify(tokens);
         return new SqlStatement(
-                sql.substring(
-                        tokens.get(0).start(), tokens.get(tokens.size() - 1).end()),
+                sql.substring(tokens.getFirst().start(), tokens.getLast().end()),
                 kind,
                 countParameters(tokens),
                 kind.isWrite() && tokens.stream().anyMatch(token -> token.is("RETURNING")),

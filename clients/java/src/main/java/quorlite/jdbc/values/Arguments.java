@@ -110,7 +110,7 @@ public final class Arguments {
             return decimal.longValue();
         }
         double real = Double.parseDouble(decimal.toString());
-        if (Double.isInfinite(real) || StoredValues.toShortestDecimal(real).compareTo(decimal) != 0) {
+        if (Double.isInfinite(real) || BigDecimal.valueOf(real).compareTo(decimal) != 0) {
             throw SqlState.OUT_OF_RANGE.exception("the number cannot be stored exactly as a 64-bit integer or real; "
                     + "round it to 15 significant digits, or bind a string for a TEXT column");
         }
@@ -132,22 +132,16 @@ public final class Arguments {
     }
 
     private static String formatTimeInRange(Temporal value, TimeFormat format) throws SQLException {
-        if (value instanceof LocalTime time) {
-            return IsoTime.format(time);
-        } else if (value instanceof LocalDateTime time) {
-            return IsoTime.format(time);
-        } else if (value instanceof OffsetTime time) {
-            return IsoTime.format(time);
-        } else if (value instanceof OffsetDateTime time) {
-            return formatInstant(time, format);
-        } else if (value instanceof ZonedDateTime time) {
-            return formatInstant(time.toOffsetDateTime(), format);
-        } else if (value instanceof Instant instant) {
-            return formatInstant(instant.atOffset(ZoneOffset.UTC), format);
-        } else if (value instanceof LocalDate) {
-            return value.toString();
-        }
-        throw SqlState.unsupported("a parameter of " + value.getClass());
+        return switch (value) {
+            case LocalTime time -> IsoTime.format(time);
+            case LocalDateTime time -> IsoTime.format(time);
+            case OffsetTime time -> IsoTime.format(time);
+            case OffsetDateTime time -> formatInstant(time, format);
+            case ZonedDateTime time -> formatInstant(time.toOffsetDateTime(), format);
+            case Instant instant -> formatInstant(instant.atOffset(ZoneOffset.UTC), format);
+            case LocalDate date -> date.toString();
+            default -> throw SqlState.unsupported("a parameter of " + value.getClass());
+        };
     }
 
     private static int toLimit(long length) {

@@ -1,6 +1,5 @@
 package quorlite.jdbc.values;
 
-import com.fasterxml.jackson.core.io.NumberOutput;
 import java.math.BigDecimal;
 import java.nio.charset.StandardCharsets;
 import java.sql.SQLException;
@@ -92,11 +91,6 @@ public final class StoredValues {
         return stored instanceof String ? "TEXT" : "BLOB";
     }
 
-    /** Avoids {@link Double#toString}, which prints 2e23 as 1.9999999999999998E23 before Java 19. */
-    static BigDecimal toShortestDecimal(double finite) {
-        return new BigDecimal(NumberOutput.toString(finite, /* useFastWriter= */ true));
-    }
-
     /** Omits the value, which may be confidential. */
     static SQLException newCastException(Object stored, String type) {
         return SqlState.INVALID_CAST.exception("could not convert this " + storageClass(stored) + " value to " + type);
@@ -107,7 +101,7 @@ public final class StoredValues {
         if (Double.isInfinite(real)) {
             return real > 0 ? "Inf" : "-Inf";
         }
-        BigDecimal decimal = toShortestDecimal(real).stripTrailingZeros();
+        BigDecimal decimal = BigDecimal.valueOf(real).stripTrailingZeros();
         int exponent = decimal.precision() - decimal.scale() - 1;
         boolean isPlain = exponent >= -4 && exponent < 17;
         String digits = (isPlain ? decimal : decimal.movePointLeft(exponent).stripTrailingZeros()).toPlainString();
