@@ -200,11 +200,11 @@ func newRolledBackError(cause error) error {
 }
 
 func isTransactionLost(err error) bool {
-	var e *Error
-	return errors.As(err, &e) && e.isTransactionLost
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.isTransactionLost
 }
 
 func isResultTooLarge(err error) bool {
-	var e *Error
-	return errors.As(err, &e) && e.isResultTooLarge
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.isResultTooLarge
 }

@@ -65,8 +65,7 @@ func newFingerprint(result *hrana.Result, err error) fingerprint {
 }
 
 func extendedCode(err error) int {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.ExtendedCode
 	}
 	return 0

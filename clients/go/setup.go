@@ -30,8 +30,7 @@ func (c *Connector) openSession(ctx context.Context) (*session, error) {
 		setup := &call{statement: hrana.EncodeStatement(pragma), kind: sqltext.Query, canRunLocally: true}
 		if _, err := s.send(ctx, setup); err != nil {
 			// The application has not written this statement, and the server's message does not name it.
-			var e *Error
-			if errors.As(err, &e) {
+			if e, ok := errors.AsType[*Error](err); ok {
 				e.Message = fmt.Sprintf("could not set up the connection with %s: %s", pragma, e.Message)
 			}
 			return nil, err

@@ -62,8 +62,7 @@ func (f tlsFiles) load() (*tls.Config, error) {
 
 // withoutPath removes the path from a file error, because the path may be the key itself, passed by mistake.
 func withoutPath(err error) error {
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		return pathErr.Err
 	}
 	return err

@@ -69,7 +69,7 @@ func (c *SQLiteConn) RegisterCollation(name string, compare func(string, string)
 }
 
 func (c *SQLiteConn) register(kind, name string, argumentCount int) {
-	r := registration{symbol: symbol{kind: kind, name: strings.ToLower(name)}, argumentCount: argumentCount, url: c.url}
+	r := registration{kind: kind, name: strings.ToLower(name), argumentCount: argumentCount, url: c.url}
 	registeredSymbols.Store(r.symbol, nil)
 	if _, isChecked := checkedRegistrations.LoadOrStore(r, nil); isChecked {
 		return

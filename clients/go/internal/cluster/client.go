@@ -116,11 +116,7 @@ func (c *Client) startTask(task func()) {
 		go task()
 		return
 	}
-	c.tasks.Add(1)
-	go func() {
-		defer c.tasks.Done()
-		task()
-	}()
+	c.tasks.Go(task)
 }
 
 // sleep waits for the duration, or until ctx is done. It returns ctx.Err().

@@ -18,8 +18,8 @@ var ErrTruncated = errors.New("could not receive the rest of the result")
 
 // IsLeaderLost reports whether a follower has ended a cursor because it lost the leader that was running the query.
 func IsLeaderLost(err error) bool {
-	var reported *Error
-	return errors.As(err, &reported) && reported.ReasonCode == "LEADER_LOST"
+	reported, ok := errors.AsType[*Error](err)
+	return ok && reported.ReasonCode == "LEADER_LOST"
 }
 
 // A Cursor decodes the response to a cursor request while it arrives. The response has one JSON value per line:

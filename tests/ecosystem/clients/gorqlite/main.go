@@ -43,7 +43,7 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-func statement(query string, arguments ...interface{}) gorqlite.ParameterizedStatement {
+func statement(query string, arguments ...any) gorqlite.ParameterizedStatement {
 	return gorqlite.ParameterizedStatement{Query: query, Arguments: arguments}
 }
 
