@@ -39,7 +39,7 @@ func fromSQLiteValue(value driver.Value, declaredType string, format timeFormat)
 	switch value := value.(type) {
 	case int64:
 		if declaredType == "BOOLEAN" {
-			return value > 0
+			return value != 0
 		}
 		if isTimeType(declaredType) {
 			return format.decodeInteger(value)

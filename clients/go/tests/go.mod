@@ -3,8 +3,7 @@ module quorlite/tests
 go 1.27.0
 
 require (
-	// Later versions read a negative integer in a BOOLEAN column as true. The driver reads it as false.
-	github.com/mattn/go-sqlite3 v1.14.55
+	github.com/mattn/go-sqlite3 v1.14.58
 	github.com/pressly/goose/v3 v3.30.2
 	gorm.io/driver/sqlite v1.6.0
 	gorm.io/gorm v1.31.2
