@@ -113,7 +113,7 @@ jobs:
         env:
           QUORLITED: /usr/bin/quorlited
 
-  # The packages that do not depend on the architecture. The runner includes Helm, Python, Maven, a JDK and npm.
+  # The packages that do not depend on the architecture. The runner includes Helm.
   package-portable:
     needs: check-pins
     if: github.event_name == 'push'
