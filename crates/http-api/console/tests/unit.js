@@ -1,4 +1,4 @@
-// Bundles unit.test.ts and runs it, because not every Node.js version can run TypeScript directly.
+// Bundles unit.test.ts and runs it, because Node.js supports neither JSX nor imports without a file extension.
 import { build } from "esbuild";
 
 const outfile = "node_modules/.unit.test.mjs";

@@ -96,7 +96,7 @@ export async function fetchJson<T>(path: string, request?: RequestOptions): Prom
 /** Yields the lines of a streaming response as they arrive. */
 export async function* readLines(response: Response): AsyncGenerator<string> {
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
-  for (let rest = ""; reader; ) {
+  for (let rest = ""; reader;) {
     const { value = "", done } = await reader.read();
     const parts = (rest + value).split("\n");
     // The last line may have no trailing newline.

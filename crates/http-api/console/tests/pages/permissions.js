@@ -19,7 +19,7 @@ function fetchAs(user, path, request = {}) {
 async function setPermissions(username, permissions) {
   const others = JSON.parse(await readFile(file, "utf8")).filter((entry) => entry.username !== username);
   await writeFile(file, JSON.stringify([...others, { username, password: PASSWORD, perms: permissions }]));
-  for (let granted; String(granted) !== String(permissions); ) {
+  for (let granted; String(granted) !== String(permissions);) {
     const response = await fetchAs(`${username}:${PASSWORD}`, "/quorlite/me");
     granted = response.ok ? (await response.json()).permissions : undefined;
   }
