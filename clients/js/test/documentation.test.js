@@ -58,7 +58,7 @@ test('packing installs only the compiler and the types that the source imports',
 test('the package loads in CommonJS', () => {
   const program = "Object.keys({ ...require('quorlite'), ...require('quorlite/prisma') }).sort().join()"
   const options = { cwd: import.meta.dirname, encoding: 'utf8' }
-  const names = execFileSync(process.execPath, ['--no-experimental-require-module', '--print', program], options)
+  const names = execFileSync(process.execPath, ['--no-require-module', '--print', program], options)
   assert.equal(names, 'PrismaQuorlite,cluster,errorCode,transaction\n')
 })
 
