@@ -32,7 +32,7 @@ function push (directory, columns) {
     export default defineDb({ tables: { Comment: defineTable({ columns: { ${columns} } }) } })`
   )
   const env = { ...process.env, ASTRO_DB_REMOTE_URL: follower, ASTRO_DB_APP_TOKEN: token, ASTRO_TELEMETRY_DISABLED: '1' }
-  const program = path.join(process.env.NODE_PATH, 'astro', 'astro.js')
+  const program = path.join(process.env.NODE_PATH, 'astro', 'bin', 'astro.mjs')
   const done = spawnSync(process.execPath, [program, 'db', 'push', '--remote'], { cwd: directory, env, encoding: 'utf8' })
   assert.equal(done.status, 0, done.stdout + done.stderr)
   return done.stdout
