@@ -30,7 +30,7 @@ from harness.tools import TOOLS, install_debian_packages, install_python_group
 pytestmark = pytest.mark.backup
 
 
-AZURITE = "azurite@3.37.0"
+AZURITE = "azurite@3.38.0"
 FAKE_GCS = "github.com/fsouza/fake-gcs-server@v1.56.1"
 UPLOAD_TIMEOUT_S = 300.0
 MEMORY_MAX_KIB = 64 * 1024

@@ -123,7 +123,7 @@ fn install_vitest() {
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("vitest");
     let mut npm = Command::new("npm");
     npm.args(["install", "--prefer-offline", "--no-audit", "--no-fund", "--prefix"]);
-    let output = npm.arg(dir).args(["vitest@3.2.4", "vite@6"]).output().unwrap();
+    let output = npm.arg(dir).args(["vitest@5.1.2", "vite@8"]).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
