@@ -10,7 +10,7 @@ import tempfile
 from harness.cluster import ROOT, check, output
 
 TOOLS = ROOT / "target" / "tools"
-HELM = "helm.sh/helm/v3/cmd/helm@v3.22.1"
+HELM = "helm.sh/helm/v4/cmd/helm@v4.3.3"
 # The oldest Kubernetes version that the chart supports. A Helm that is built from source defaults to an older version.
 KUBERNETES_MIN = "1.25"
 CARGO_DENY = "0.19.0"
