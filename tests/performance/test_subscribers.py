@@ -23,6 +23,9 @@ from harness.cluster import format_request, wait_for
 pytestmark = pytest.mark.performance
 
 
+# A forked process starts at once, so its startup does not distort the measurements.
+FORK = multiprocessing.get_context("fork")
+
 SUBSCRIBERS = 1000
 QUERIES = 20
 WRITES_PER_S = 2000
@@ -98,7 +101,7 @@ def watch(port, ready, stop, result):
 
 
 def start(work, *arguments):
-    process = multiprocessing.Process(target=work, args=arguments, daemon=True)
+    process = FORK.Process(target=work, args=arguments, daemon=True)
     process.start()
     return process
 
@@ -111,7 +114,7 @@ def cpu_s(node):
 
 def measure(node, duration_s, what):
     """Runs the writers and returns the rate that they reached."""
-    result, before = multiprocessing.Queue(), cpu_s(node)
+    result, before = FORK.Queue(), cpu_s(node)
     start(write, node.http_port, duration_s, result)
     rate, median_ms, writers_s = result.get(timeout=duration_s + 60)
 
@@ -138,7 +141,7 @@ def test_latency_and_write_rate(node, scale):
     baseline = measure(node, duration_s, "no subscribers")
     node.request("POST", "/quorlite/settings", {"changes": True})
     measure(node, duration_s, "changes are captured")
-    ready, stop, result = multiprocessing.Event(), multiprocessing.Event(), multiprocessing.Queue()
+    ready, stop, result = FORK.Event(), FORK.Event(), FORK.Queue()
     start(watch, node.http_port, ready, stop, result)
     wait_for(ready.is_set, "first results", 60)
     subscribed = measure(node, duration_s, f"{SUBSCRIBERS:,} subscribers of {QUERIES} queries")

@@ -209,7 +209,8 @@ def test_packages(build_programs, namespaces, tmp_path):
     assert (config["architecture"], config["variant"]) == ("arm", "v7")
     for layer in manifest["Layers"]:
         with tarfile.open(fileobj=io.BytesIO(files[layer])) as tar:
-            tar.extractall(root)
+            # The default filter rejects absolute symbolic links.
+            tar.extractall(root, filter="fully_trusted")
     # The programs must find all their libraries in the image.
     shutil.copy(shutil.which(ARMV7.install_runner()[0]), root / "qemu")
     for command in (["/bin/quorlited", "-version"], ["/bin/quorlite", "--version"], ["/bin/sh", "-c", "true"]):

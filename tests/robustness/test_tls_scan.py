@@ -25,7 +25,7 @@ def sslyze():
 @pytest.fixture
 def guidelines(sslyze, tmp_path):
     """The path of sslyze's copy of the Mozilla profile, with the longer certificate lifetime."""
-    [path] = sslyze.parents[1].glob("lib/python3*/site-packages/sslyze/mozilla_tls_profile/*.json")
+    [path] = sslyze.parents[1].glob("lib/python3*/site-packages/sslyze/tls_config_checker/*.json")
     found = json.loads(path.read_text())["configurations"]["intermediate"]
     profile = tmp_path / "guidelines.json"
     profile.write_text(json.dumps({**found, "maximum_certificate_lifespan": CERTIFICATE_LIFETIME_DAYS}))

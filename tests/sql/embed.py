@@ -6,7 +6,7 @@ import sys
 import numpy
 import onnxruntime
 from huggingface_hub import hf_hub_download
-from tokenizers import Tokenizer
+from tokenizers import Padding, Tokenizer, Truncation
 
 MODEL = "Xenova/all-MiniLM-L6-v2"
 TOKENS_MAX = 64
@@ -15,13 +15,14 @@ TOKENS_MAX = 64
 def embed(texts):
     """Returns a unit vector for each text."""
     tokenizer = Tokenizer.from_file(hf_hub_download(MODEL, "tokenizer.json"))
-    tokenizer.enable_truncation(TOKENS_MAX)
-    tokenizer.enable_padding()
+    tokenizer.truncation = Truncation(max_length=TOKENS_MAX)
+    tokenizer.padding = Padding()
+    encoder = tokenizer.compile()
     model = onnxruntime.InferenceSession(hf_hub_download(MODEL, "onnx/model_quantized.onnx"))
     names = {wanted.name for wanted in model.get_inputs()}
     parts = []
     for first in range(0, len(texts), 64):
-        tokens = tokenizer.encode_batch(texts[first : first + 64])
+        tokens = encoder.encode_batch(texts[first : first + 64])
         mask = numpy.array([token.attention_mask for token in tokens], dtype=numpy.int64)
         given = {
             "input_ids": numpy.array([token.ids for token in tokens], dtype=numpy.int64),
