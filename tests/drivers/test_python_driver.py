@@ -6,29 +6,16 @@ a reason.
 
 import os
 import re
-import shutil
 import subprocess
-import sys
 
 import pytest
 
 from harness.cluster import ROOT
 from harness.python_driver import PACKAGE, PINS, install_package
-from harness.tools import install_conda_packages
 
 pytestmark = pytest.mark.python
 
 NEWEST_DJANGO = "Django==6.1.4"
-
-
-def find_python_312():
-    if sys.version_info >= (3, 12):
-        return sys.executable
-    found = shutil.which("python3.12")
-    # A version manager such as pyenv puts programs in PATH that fail unless their version is selected.
-    if found and subprocess.run([found, "--version"], capture_output=True).returncode == 0:
-        return found
-    return install_conda_packages("python3.12", ["python=3.12"]) / "python"
 
 
 def run_in_package(quorlited, *args):
@@ -42,5 +29,5 @@ def test_suite(quorlited, tmp_path, suite):
 
 
 def test_newest_django(quorlited, tmp_path):
-    python = install_package(tmp_path / "venv", find_python_312(), re.sub("(?m)^Django==.*", NEWEST_DJANGO, PINS))
+    python = install_package(tmp_path / "venv", re.sub("(?m)^Django==.*", NEWEST_DJANGO, PINS))
     run_in_package(quorlited, python, "-m", "pytest", "--quiet", "-k", "django")

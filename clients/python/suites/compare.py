@@ -83,7 +83,6 @@ def run_django_suite(directory, name, engine):
         download = ["download", "--quiet", "--no-deps", "--no-binary", "django", f"django=={django.__version__}"]
         subprocess.run([sys.executable, "-m", "pip", *download], cwd=directory, check=True)
         with tarfile.open(f"{source}.tar.gz") as archive:
-            archive.extraction_filter = getattr(tarfile, "data_filter", None)
             archive.extractall(directory)
     report = directory / f"{name}.json"
     report.unlink(missing_ok=True)

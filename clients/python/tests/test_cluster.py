@@ -38,7 +38,10 @@ def test_each_write_is_applied_once_while_leaders_are_killed(make_cluster, conne
         # A request that is still in progress at the next kill would count two node failures, and not be executed.
         counts = [len(numbers) + 1 for numbers in acknowledged]
         wait_for(
-            lambda: any(writer.done() for writer in writers) or all(map(int.__lt__, counts, map(len, acknowledged))),
+            lambda: (
+                any(writer.done() for writer in writers)
+                or all(map(int.__lt__, counts, map(len, acknowledged), strict=True))
+            ),
             "a write by each thread",
             timeout_s=60,
         )

@@ -8,7 +8,6 @@ import os
 import random
 import re
 import sqlite3
-import sys
 
 import pytest
 
@@ -22,7 +21,7 @@ SCHEMA = """
 """
 
 
-class Color(str, enum.Enum):
+class Color(str, enum.Enum):  # noqa: UP042 - unlike with StrEnum, `str()` differs from the value
     RED = "red"
 
 
@@ -81,8 +80,6 @@ def observe(db, method, args):
 
 @pytest.fixture
 def make_pair(connect):
-    if sys.version_info < (3, 11):
-        pytest.skip("sqlite3 of Python 3.10 has other error classes and counters")
     with contextlib.ExitStack() as stack:
 
         def make(consistency="linearizable", **options):

@@ -7,6 +7,7 @@ import shutil
 import socket
 from urllib.parse import quote
 
+import django
 import pytest
 from django.core.exceptions import ImproperlyConfigured
 from secure_node import PASSWORD
@@ -151,6 +152,9 @@ def test_application_in_parallel(project, untouchable_url):
     extra = "DATABASES['sqlite'] = {'ENGINE': 'django.db.backends.sqlite3'}\n"
     extra += "DATABASES['default'] |= {'USER': 'ada', 'PASSWORD': 'x', 'OPTIONS': {'ca_cert': 'production.pem'}}\n"
     extra += "DATABASES['replica'] = {**DATABASES['default'], 'TEST': {'MIRROR': 'default'}}"
+    if django.VERSION < (6, 0):
+        # This Django cannot run tests in parallel with "forkserver", which is Python's default start method on Linux.
+        extra += "\nimport multiprocessing\nmultiprocessing.set_start_method('fork')"
     project.configure(untouchable_url, extra)
     assert re.search(r"Ran 1\d tests", project.manage("test", "django_app", "--parallel=2"))
 

@@ -29,7 +29,7 @@ def run_child(target):
     child.join()
 """
 
-# As in Python 3.12.
+# Python cannot start a thread late in its shutdown.
 WITHOUT_THREADS = """
 def fail(thread):
     raise RuntimeError("can't create new thread at interpreter shutdown")

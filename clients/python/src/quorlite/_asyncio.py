@@ -19,11 +19,10 @@ from quorlite._effects import (
     Send,
     Sleep,
     Spawn,
-    T,
 )
 
 
-async def run(operation: Operation[T]) -> T:
+async def run[T](operation: Operation[T]) -> T:
     """Runs `operation` to completion, and returns its result."""
     try:
         effect = next(operation)
@@ -56,7 +55,7 @@ def _cancel(operation: Operation[Any]) -> None:
 
 
 async def _wait(future: asyncio.Future[Any], timeout_s: float) -> bool:
-    """Returns whether `future` finished in time. Before Python 3.12, `asyncio.wait_for` can lose a cancellation."""
+    """Returns whether `future` finished in time. Unlike `asyncio.wait_for`, does not cancel it."""
     done, _ = await asyncio.wait([future], timeout=timeout_s)
     return bool(done)
 

@@ -76,7 +76,7 @@ class BaseConnection:
 
     @property
     def autocommit(self) -> bool | int:
-        """`True`, `False` or `LEGACY_TRANSACTION_CONTROL`, as in `sqlite3` of Python 3.12."""
+        """`True`, `False` or `LEGACY_TRANSACTION_CONTROL`, as in `sqlite3`."""
         return self._session.autocommit
 
     @autocommit.setter

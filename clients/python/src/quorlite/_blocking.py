@@ -29,7 +29,6 @@ from quorlite._effects import (
     Send,
     Sleep,
     Spawn,
-    T,
 )
 
 RECEIVE_BYTES_MAX = 64 * 1024
@@ -51,7 +50,7 @@ _WRITABLE = getattr(select, "POLLOUT", 4)
 
 _CLEANUP_THREAD_NAME = "quorlite-cleanup"
 
-# The cleanups for which no thread could be started. Python 3.12 starts no threads once it has begun to exit.
+# The cleanups for which no thread could be started, e.g. because the interpreter is shutting down.
 _deferred_cleanups: list[Operation[None]] = []
 if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_deferred_cleanups.clear)
@@ -60,12 +59,12 @@ if hasattr(os, "register_at_fork"):
 _exiting_thread_id: int | None = None
 
 
-def run(operation: Operation[T]) -> T:
+def run[T](operation: Operation[T]) -> T:
     """Runs `operation` to completion, and returns its result."""
     return _drive(operation, _perform_unless_suspended)
 
 
-def _drive(operation: Operation[T], perform: Callable[[Effect], Any]) -> T:
+def _drive[T](operation: Operation[T], perform: Callable[[Effect], Any]) -> T:
     try:
         effect = next(operation)
         while True:
@@ -204,7 +203,7 @@ class _SocketChannel:
     def close(self) -> None:
         self.socket.close()
 
-    def _call_when_ready(self, call: Callable[[], T], event: int, timeout_s: float) -> T | None:
+    def _call_when_ready[T](self, call: Callable[[], T], event: int, timeout_s: float) -> T | None:
         """Repeats `call` while it would block. Returns `None` if the socket is not ready within `timeout_s`."""
         while True:
             try:
@@ -260,7 +259,7 @@ def _poll(sock: socket.socket, event: int, timeout_s: float) -> bool:
     return bool(poller.poll(timeout_s * 1000))
 
 
-def _call(call: Callable[[], T]) -> T:
+def _call[T](call: Callable[[], T]) -> T:
     """Makes a system call, and reports its failure as `ChannelError`."""
     try:
         return call()

@@ -1,12 +1,10 @@
 """The blocking API, which follows PEP 249 and the `sqlite3` module."""
 
-from __future__ import annotations
-
 import math
 import sqlite3
 import threading
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any, TypeVar, overload
+from typing import Any, Self, Unpack, overload
 
 from quorlite import _blocking
 from quorlite._base import BaseConnection, BaseCursor
@@ -15,12 +13,6 @@ from quorlite._retry import ATTEMPTS_DEFAULT, retry
 from quorlite._session import Session
 from quorlite._settings import Options, choose_url, parse_settings
 from quorlite._values import Parameters
-
-if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
-
-T = TypeVar("T")
-CursorT = TypeVar("CursorT", bound="Cursor")
 
 
 def connect(database: str | None = None, *, url: str | None = None, **options: Unpack[Options]) -> Connection:
@@ -36,7 +28,7 @@ def connect(database: str | None = None, *, url: str | None = None, **options: U
     return Connection(session)
 
 
-def run_transaction(
+def run_transaction[T](
     connection: Connection,
     work: Callable[[Connection], T],
     *,
@@ -76,7 +68,7 @@ class Connection(BaseConnection):
     def cursor(self) -> Cursor: ...
 
     @overload
-    def cursor(self, factory: Callable[[Connection], CursorT]) -> CursorT: ...
+    def cursor[CursorT: Cursor](self, factory: Callable[[Connection], CursorT]) -> CursorT: ...
 
     def cursor(self, factory: Callable[[Connection], Cursor] | None = None) -> Cursor:
         """Returns a new cursor. `factory` is usually a subclass of `Cursor`."""
@@ -153,7 +145,7 @@ class Connection(BaseConnection):
         # The exiting thread keeps the lock, so that no daemon thread can take it after this check.
         return _blocking.are_other_threads_suspended() and not self._lock.acquire(blocking=False)
 
-    def _run(self, operation: Operation[T]) -> T:
+    def _run[T](self, operation: Operation[T]) -> T:
         if self._is_locked_by_suspended_thread():
             raise sqlite3.OperationalError(
                 "cannot use the connection, because a daemon thread was using it when the process began to exit"

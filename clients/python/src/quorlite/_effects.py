@@ -13,11 +13,9 @@ catches `OSError`.
 import ssl
 from collections.abc import Generator
 from dataclasses import dataclass
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from quorlite._settings import Address
-
-T = TypeVar("T")
 
 
 class ChannelError(Exception):
@@ -83,15 +81,15 @@ class Sleep:
 class Spawn:
     """Starts `operation` in the background. The operation must open its own channels and handle its own errors."""
 
-    operation: "Operation[None]"
+    operation: Operation[None]
 
 
 @dataclass
 class CleanUp:
     """Like `Spawn`, for an operation that ends a transaction. The process waits for it before it exits."""
 
-    operation: "Operation[None]"
+    operation: Operation[None]
 
 
 Effect = Connect | Send | Receive | Sleep | Spawn | CleanUp
-Operation = Generator[Effect, Any, T]
+type Operation[T] = Generator[Effect, Any, T]

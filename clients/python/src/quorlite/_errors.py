@@ -44,7 +44,7 @@ def make_error(name: str, message: str) -> sqlite3.Error:
     """Returns the exception for the extended result code `name`, e.g. `SQLITE_CONSTRAINT_UNIQUE`."""
     primary = name.removeprefix("SQLITE_").partition("_")[0]
     error = (RetryTransactionError if name == _RETRY_CODE else _CLASSES.get(primary, sqlite3.OperationalError))(message)
-    # Python 3.10 has neither these attributes nor the numeric constants.
+    # `sqlite3` has no constant for a code that only the server defines.
     vars(error).update(sqlite_errorname=name, sqlite_errorcode=getattr(sqlite3, name, None))
     return error
 

@@ -83,7 +83,7 @@ class HttpClient:
         path: str,
         body: bytes | None = None,
         headers: str = "",
-    ) -> Operation["Response"]:
+    ) -> Operation[Response]:
         """Sends a POST request, or a GET request if there is no `body`. Returns once the status has arrived.
 
         `headers` consists of complete lines. `timeout_s` applies to each step of connecting and of the health checks.
@@ -97,7 +97,7 @@ class HttpClient:
                 self._connections.add(connection)
             response = Response(self, connection, timeout_s)
             yield from response.start(_encode_request(self.pool, node, path, body, headers))
-        except (AttemptError, GeneratorExit):
+        except AttemptError, GeneratorExit:
             raise
         except BaseException:
             address = connection.peer_address if connection else node.address

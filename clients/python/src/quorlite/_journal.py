@@ -46,7 +46,7 @@ class Fingerprint:
         self.add(repr((code, error)).encode())
         self.is_complete = code != "SQLITE_INTERRUPT"
 
-    def matches(self, other: "Fingerprint | None") -> bool:
+    def matches(self, other: Fingerprint | None) -> bool:
         return (
             other is not None and self.is_complete and other.is_complete and self._hash.digest() == other._hash.digest()
         )

@@ -62,7 +62,7 @@ class Node:
     # Whether the node has failed, and has not passed a readiness check since. It may still serve local reads.
     awaits_recovery: bool = False
 
-    def bind(self) -> "NodeBinding":
+    def bind(self) -> NodeBinding:
         return NodeBinding(self, self.failed_at)
 
 

@@ -24,7 +24,7 @@ class Result:
     # Unless this is set, no row contains an `InvalidText`.
     may_have_invalid_text: bool = False
     # The source of further rows, or `None` if `rows` contains all remaining rows.
-    stream: "RowStream | None" = None
+    stream: RowStream | None = None
 
     def receive_rows(self, count: float) -> Operation[None]:
         """Waits until `rows` has `count` rows or the result is complete."""

@@ -4,16 +4,13 @@ import asyncio
 import random
 import time
 from collections.abc import Awaitable, Callable
-from typing import TypeVar
 
 from quorlite._errors import RetryTransactionError
-
-T = TypeVar("T")
 
 ATTEMPTS_DEFAULT = 10
 
 
-def retry(run_once: Callable[[], T], attempts: int, may_retry: Callable[[], bool] = lambda: True) -> T:
+def retry[T](run_once: Callable[[], T], attempts: int, may_retry: Callable[[], bool] = lambda: True) -> T:
     """Calls `run_once` up to `attempts` times, while it raises `RetryTransactionError` and `may_retry()` is true."""
     for failures in range(_check_attempts(attempts) - 1):
         try:
@@ -25,7 +22,7 @@ def retry(run_once: Callable[[], T], attempts: int, may_retry: Callable[[], bool
     return run_once()
 
 
-async def retry_async(run_once: Callable[[], Awaitable[T]], attempts: int) -> T:
+async def retry_async[T](run_once: Callable[[], Awaitable[T]], attempts: int) -> T:
     """Like `retry`, for a coroutine function."""
     for failures in range(_check_attempts(attempts) - 1):
         try:

@@ -28,7 +28,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, cast
 
 from quorlite import _hrana
-from quorlite._effects import CleanUp, Operation, T
+from quorlite._effects import CleanUp, Operation
 from quorlite._errors import (
     OutcomeUnknownError,
     ResultLostError,
@@ -497,7 +497,7 @@ class Session:
         self.changed_rows += changes
         return changes
 
-    def _run_with_replay(self, send: Callable[[Batch], Operation[T]], batch: Batch) -> Operation[T]:
+    def _run_with_replay[T](self, send: Callable[[Batch], Operation[T]], batch: Batch) -> Operation[T]:
         """Calls `send(batch)`. If that reports the loss of the transaction, replays it and calls `send` again."""
         has_deferred_begin, self._deferred_begin = self._deferred_begin is not None, None
         try:
@@ -510,7 +510,7 @@ class Session:
                 self._state = _State.ABORTED
             raise
 
-    def _send_or_replay(self, send: Callable[[Batch], Operation[T]], batch: Batch) -> Operation[T]:
+    def _send_or_replay[T](self, send: Callable[[Batch], Operation[T]], batch: Batch) -> Operation[T]:
         if self.settings.replay and not self.in_transaction and batch.kind is not BatchKind.MAY_COMMIT:
             self._journal = Journal(self._baton)
         if self._journal and not self._journal.append(batch):

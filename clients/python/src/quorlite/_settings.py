@@ -270,7 +270,7 @@ def _parse_seconds(name: str, options: Mapping[str, Any]) -> float | None:
         return None
     try:
         seconds = float(options[name])
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         seconds = math.nan
     if not 0 <= seconds < math.inf:
         raise sqlite3.ProgrammingError(f"invalid {name}; expected a number of seconds that is not negative")

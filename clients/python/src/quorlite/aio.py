@@ -14,8 +14,6 @@ Any call can be canceled, and the connection stays usable:
 * A canceled `commit()` or `rollback()` ends the transaction. Another `commit()` reports the outcome of the first.
 """
 
-from __future__ import annotations
-
 import asyncio
 import functools
 import math
@@ -32,7 +30,7 @@ from sqlite3 import (
     register_adapter,
     register_converter,
 )
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
+from typing import Any, Self, Unpack
 
 from quorlite import _asyncio
 from quorlite._base import BaseConnection, BaseCursor
@@ -44,9 +42,6 @@ from quorlite._session import Session
 from quorlite._settings import Options, choose_url, parse_settings
 from quorlite._values import Column, Parameters
 from quorlite._version import paramstyle, sqlite_version, sqlite_version_info
-
-if TYPE_CHECKING:
-    from typing_extensions import Self, Unpack
 
 __all__ = [
     "Connection",
@@ -68,12 +63,8 @@ __all__ = [
     "sqlite_version_info",
 ]
 
-P = ParamSpec("P")
-T = TypeVar("T")
-ResourceT = TypeVar("ResourceT", "Connection", "Cursor")
 
-
-class _ClosingCoroutine(Coroutine[Any, Any, ResourceT]):
+class _ClosingCoroutine[ResourceT: (Connection, Cursor)](Coroutine[Any, Any, ResourceT]):
     """A coroutine that also works in `async with`, which awaits it and closes its result at the end of the block."""
 
     def __init__(self, coroutine: Coroutine[Any, Any, ResourceT]) -> None:
@@ -99,7 +90,9 @@ class _ClosingCoroutine(Coroutine[Any, Any, ResourceT]):
         await self._resource.close()
 
 
-def _closing(function: Callable[P, Coroutine[Any, Any, ResourceT]]) -> Callable[P, _ClosingCoroutine[ResourceT]]:
+def _closing[**P, ResourceT: (Connection, Cursor)](
+    function: Callable[P, Coroutine[Any, Any, ResourceT]],
+) -> Callable[P, _ClosingCoroutine[ResourceT]]:
     @functools.wraps(function)
     def call(*args: P.args, **kwargs: P.kwargs) -> _ClosingCoroutine[ResourceT]:
         return _ClosingCoroutine(function(*args, **kwargs))
@@ -129,7 +122,7 @@ async def connect(
     return Connection(session)
 
 
-async def run_transaction(
+async def run_transaction[T](
     connection: Connection,
     work: Callable[[Connection], Awaitable[T]],
     *,
@@ -226,7 +219,7 @@ class Connection(BaseConnection, _AwaitsToSelf):
     async def __aexit__(self, error_class: type[BaseException] | None, *_: object) -> None:
         await self._run(self._session.end_block(error_class))
 
-    async def _run(self, operation: Operation[T]) -> T:
+    async def _run[T](self, operation: Operation[T]) -> T:
         async with self._lock:
             return await _asyncio.run(operation)
 

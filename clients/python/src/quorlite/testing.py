@@ -1,7 +1,5 @@
 """Starts throwaway nodes for tests."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess
@@ -9,10 +7,7 @@ import tempfile
 import urllib.request
 import weakref
 from collections.abc import Sequence
-from typing import IO, TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from typing_extensions import Self
+from typing import IO, Self
 
 __all__ = ["EphemeralNode"]
 

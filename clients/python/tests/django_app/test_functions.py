@@ -1,7 +1,7 @@
 """Compares the functions in plain SQL with the Python functions of Django's SQLite backend."""
 
 import random
-from datetime import date, datetime, timedelta, timezone
+from datetime import UTC, date, datetime, timedelta, timezone
 from unittest import skipUnless
 from zoneinfo import ZoneInfo
 
@@ -32,7 +32,7 @@ class FunctionTests(TestCase):
         moments += [datetime(1901, 1, 1) + timedelta(days=rng.uniform(0, 199 * 365)) for _ in range(60)]
         rows = [
             {
-                "start": moment.replace(tzinfo=timezone.utc),
+                "start": moment.replace(tzinfo=UTC),
                 "day": moment.date(),
                 "time": moment.time(),
                 "duration": timedelta(days=rng.uniform(-400, 400)),

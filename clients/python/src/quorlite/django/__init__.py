@@ -7,7 +7,7 @@ so `compiler`, `_dates` and `_time_zones` replace them with plain SQL.
 import contextlib
 import enum
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 from django.db import Error, transaction
 
@@ -18,8 +18,6 @@ from quorlite.django._attempt import Attempt
 
 __all__ = ["run_transaction"]
 
-T = TypeVar("T")
-
 
 class _Phase(enum.Enum):
     RUNNING = enum.auto()
@@ -27,7 +25,7 @@ class _Phase(enum.Enum):
     COMMITTED = enum.auto()
 
 
-def run_transaction(
+def run_transaction[T](
     work: Callable[[], T], *, using: str | None = None, mode: str | None = None, attempts: int = ATTEMPTS_DEFAULT
 ) -> T:
     """Calls `work` in `atomic()`, and returns its result.

@@ -16,7 +16,7 @@ from django.db.models import Model
 from django.utils.hashable import make_hashable
 
 # Transactions on different databases can be nested.
-_running_attempts: ContextVar[tuple["Attempt", ...]] = ContextVar("running_attempts", default=())
+_running_attempts: ContextVar[tuple[Attempt, ...]] = ContextVar("running_attempts", default=())
 
 
 @dataclass

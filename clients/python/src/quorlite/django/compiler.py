@@ -132,7 +132,7 @@ class SQLCompiler(compiler.SQLCompiler):
 def _find_type(node: Any) -> str:
     try:
         return str(node.output_field.get_internal_type())
-    except (AttributeError, FieldError):
+    except AttributeError, FieldError:
         return ""
 
 

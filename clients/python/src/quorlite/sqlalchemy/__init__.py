@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Awaitable, Callable, Iterator
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from sqlalchemy import Connection, event, exc, text
 from sqlalchemy.orm import Session, SessionTransaction
@@ -21,12 +21,11 @@ if TYPE_CHECKING:
 
 __all__ = ["migration_transaction", "run_async_transaction", "run_transaction"]
 
-T = TypeVar("T")
 
 _WRITE_LOCK = text("PRAGMA write_lock")
 
 
-def run_transaction(
+def run_transaction[T](
     make_session: Callable[[], Session],
     work: Callable[[Session], T],
     *,
@@ -54,7 +53,7 @@ def run_transaction(
     return retry(run_once, attempts)
 
 
-async def run_async_transaction(
+async def run_async_transaction[T](
     make_session: Callable[[], AsyncSession],
     work: Callable[[AsyncSession], Awaitable[T]],
     *,

@@ -1,7 +1,5 @@
 """Adapts `quorlite.aio` to the blocking DB-API that SQLAlchemy's asyncio dialects call."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from sqlalchemy.connectors.asyncio import AsyncAdapt_dbapi_connection

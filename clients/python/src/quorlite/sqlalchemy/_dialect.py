@@ -15,8 +15,6 @@ transaction at the first statement after each checkout, commit and rollback, als
 The dialect keeps the name `sqlite`, so that options such as `sqlite_where` and Alembic's SQLite support apply to it.
 """
 
-from __future__ import annotations
-
 import contextlib
 from typing import Any, cast
 from urllib.parse import urlencode
