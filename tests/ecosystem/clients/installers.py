@@ -11,6 +11,7 @@ import subprocess
 import sys
 
 from harness.cluster import Failed
+from harness.tools import install_conda_packages
 
 HERE = pathlib.Path(__file__).resolve().parent
 SETUP_TIMEOUT_S = 900
@@ -38,13 +39,25 @@ def cache_directory(name, cache, *pins):
     return directory, (directory / "done").exists()
 
 
+def find_python(pins):
+    """Returns an interpreter for which all packages in the requirements file `pins` have a build."""
+    if "libsql-experimental==" not in pins.read_text():
+        return sys.executable
+    # libsql-experimental, which sqlalchemy-libsql requires, has no build for Python 3.14 or later.
+    found = shutil.which("python3.13")
+    # A version manager such as pyenv puts programs in PATH that fail unless their version is selected.
+    if found and subprocess.run([found, "--version"], capture_output=True).returncode == 0:
+        return found
+    return install_conda_packages("python3.13", ["python=3.13"]) / "python"
+
+
 def python(name, cache, _is_secure):
     pins = HERE / name / "requirements.txt"
     directory, is_installed = cache_directory(name, cache, pins)
     interpreter = directory / "bin" / "python"
     if not is_installed:
         shutil.rmtree(directory, ignore_errors=True)
-        run_tool([sys.executable, "-m", "venv", directory], cwd=cache)
+        run_tool([find_python(pins), "-m", "venv", directory], cwd=cache)
         run_tool([interpreter, "-m", "pip", "install", "--quiet", "--no-deps", "-r", pins], cwd=cache)
         (directory / "done").touch()
     return [interpreter, HERE / name / "main.py"], {"PYTHONPATH": str(HERE)}
