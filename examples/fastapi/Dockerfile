@@ -1,5 +1,5 @@
 # The build context is the root of the repository, because the quorlite package is not on PyPI yet.
-FROM python:3.13-slim
+FROM python:3.15-slim
 COPY clients/python /source/clients/python
 COPY examples/fastapi /source/examples/fastapi
 WORKDIR /source/examples/fastapi
