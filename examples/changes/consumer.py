@@ -29,7 +29,7 @@ def changes(url, after=None):
         except urllib.error.HTTPError as error:
             if error.code < 500:
                 raise  # After a 409, rebuild your copy.
-        except (OSError, http.client.HTTPException):
+        except OSError, http.client.HTTPException:
             pass
         time.sleep(1)
 

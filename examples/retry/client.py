@@ -25,7 +25,7 @@ def send(url, body, headers):
         with response:
             gateway_step = "resend" if response.status in (502, 503, 504) else "unknown"
             return response.headers.get("X-Quorlite-Next", gateway_step), response.read().decode()
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return "resend", ""  # The node is unreachable, or the connection dropped.
 
 

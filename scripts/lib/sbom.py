@@ -3,10 +3,9 @@
 import base64
 import json
 import re
+import tomllib
 import uuid
 from urllib.parse import quote
-
-import tomllib
 
 from harness.cluster import ROOT, check, output
 from lib import console

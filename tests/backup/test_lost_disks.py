@@ -64,7 +64,7 @@ class ArchiveMonitor(threading.Thread):
 def parse_timestamp(text):
     """Converts a timestamp from /status to Unix time. It may have more fractional digits than Python can parse."""
     head, _, fraction = text.rstrip("Z").partition(".")
-    whole = datetime.datetime.fromisoformat(head).replace(tzinfo=datetime.timezone.utc).timestamp()
+    whole = datetime.datetime.fromisoformat(head).replace(tzinfo=datetime.UTC).timestamp()
     return whole + float(f"0.{fraction or 0}")
 
 

@@ -111,7 +111,7 @@ class Incrementer(threading.Thread):
                 # IMMEDIATE runs on the leader. CONCURRENT runs on this node, and only its COMMIT is forwarded.
                 self.increment(key, "CONCURRENT" if number % 2 else "IMMEDIATE")
                 self.acknowledged.append(key)
-            except (OSError, http.client.HTTPException):
+            except OSError, http.client.HTTPException:
                 self.session.reset()
                 self.stop.wait(RETRY_DELAY_S)
 

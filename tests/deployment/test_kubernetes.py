@@ -355,7 +355,7 @@ def operations(deployment):
 
 def restore_from_backups(deployment):
     """Deletes every volume, and checks that the new cluster has all acknowledged writes."""
-    now = datetime.datetime.now(datetime.timezone.utc)
+    now = datetime.datetime.now(datetime.UTC)
     # The archive lags by about a second. It advances past `now` only with a later write.
     deployment.connect().execute("CREATE TABLE last_write(x)")
 

@@ -7,9 +7,9 @@ import json
 import resource
 import shutil
 import subprocess
+import tomllib
 
 import pytest
-import tomllib
 
 from harness import tools
 from harness.cluster import ROOT, output

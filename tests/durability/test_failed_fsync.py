@@ -77,7 +77,7 @@ def try_load(node, value):
         content = database.serialize()
     try:
         response = node.request("POST", "/db/load", content, {"Content-Type": "application/octet-stream"})
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         return False
     return response.error is None
 

@@ -129,7 +129,7 @@ class Client(threading.Thread):
             try:
                 self.run_operation()
                 self.completed += 1
-            except (OSError, http.client.HTTPException):
+            except OSError, http.client.HTTPException:
                 self.failed += 1
                 self.session.reset()
             except AssertionError as violation:

@@ -23,7 +23,7 @@ class Case:
             text = match[1].replace("#", "{0}").replace("@", "{1}")
             if text == match[1]:
                 return text * count
-            return "".join(map(text.format, range(1, count + 1), range(count)))
+            return "".join(map(text.format, range(1, count + 1), range(count), strict=True))
 
         return [REPEATED.sub(repeat, sql.replace("%", str(count))) for sql in self.template.split(SEPARATOR)]
 

@@ -342,7 +342,7 @@ class Attack:
             method = generator.pick(*(WRITE_METHODS if kind == "execute" else READ_METHODS))
             try:
                 method(node, kind, statements)
-            except (OSError, http.client.HTTPException):
+            except OSError, http.client.HTTPException:
                 pass
             self.sent[kind] += 1
 
@@ -357,7 +357,7 @@ class Attack:
                     if response.error is None:
                         self.written += 1
                         break
-                except (OSError, http.client.HTTPException):
+                except OSError, http.client.HTTPException:
                     pass
                 if time.monotonic() - began > GIVE_UP_S:
                     reason = node.try_get("/readyz")

@@ -116,7 +116,7 @@ async def client(port, path, body, until, stats):
             successes += status == 200
             if status == 503:
                 await asyncio.sleep(float(headers["retry-after"]) * random.uniform(0.5, 1.5))
-    except (OSError, asyncio.IncompleteReadError, asyncio.TimeoutError) as error:
+    except (OSError, asyncio.IncompleteReadError) as error:
         stats.errors.append(repr(error))
     finally:
         stats.clients_served += successes > 0
@@ -379,7 +379,7 @@ class AnonymousFlood:
         try:
             while unsent := self.unsent[connection]:
                 self.unsent[connection] = unsent[connection.send(unsent) :]
-        except (BlockingIOError, ssl.SSLWantWriteError):
+        except BlockingIOError, ssl.SSLWantWriteError:
             pass
         except OSError:
             # The node may close an anonymous connection at any time.

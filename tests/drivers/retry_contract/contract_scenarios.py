@@ -2,9 +2,9 @@
 
 import contextlib
 import pathlib
+import tomllib
 
 import pytest
-import tomllib
 from contract_clients import TIMEOUT_S
 from contract_faults import FaultInjector, restart
 from contract_local_reads import run_local_reads_scenario
