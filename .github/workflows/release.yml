@@ -62,7 +62,6 @@ jobs:
       - uses: taiki-e/install-action@v2
         with:
           tool: cargo-deny@0.19.0
-      - run: apt-get update -qq && apt-get install --yes --no-install-recommends python3-venv
       - run: scripts/package
         if: matrix.arch != 'armv7'
       - run: scripts/release armv7 && scripts/package --bin-dir target/armv7
@@ -101,7 +100,6 @@ jobs:
         with:
           name: packages-${{ matrix.arch }}
           path: target/packages
-      - run: apt-get update -qq && apt-get install --yes --no-install-recommends python3-venv
       - name: Install the Debian package, and check that the archive has the same programs
         run: |
           apt-get install --yes ./target/packages/*.deb

@@ -15,7 +15,10 @@ runs:
         node-version: "26"
     - uses: actions/setup-python@v5
       with:
-        python-version: "3.15"
+        # The last version is the default, and matches .python-version. Two libSQL clients need the first.
+        python-version: |
+          3.13
+          3.14
     - uses: actions/setup-java@v4
       with:
         distribution: temurin
