@@ -23,9 +23,10 @@ const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
 /// Panics if the program is missing or stale, and cannot be built.
 pub fn find_program(name: &str) -> PathBuf {
     static CHECKED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-    // Cargo places tests in a subdirectory of the directory of the programs.
+    // Cargo places tests in `build/PACKAGE/HASH/out`, below the directory of the programs.
     let test = env::current_exe().unwrap();
-    let program = test.parent().unwrap().with_file_name(name);
+    let build_dir = test.ancestors().find(|dir| dir.ends_with("build")).unwrap();
+    let program = build_dir.with_file_name(name);
     let belongs_to_another_package = env::var("CARGO_PKG_NAME").is_ok_and(|package| package != name);
     if belongs_to_another_package {
         let mut checked = CHECKED.lock().unwrap_or_else(PoisonError::into_inner);
