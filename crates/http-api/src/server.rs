@@ -493,7 +493,8 @@ fn into_http_response(state: &ApiState, response: ApiResponse, allow_origin: Opt
 /// Sets a header to a value that has not been validated. Omits the header if `value` is `None` or is not a valid header
 /// value.
 fn set_header_if_valid(headers: &mut HeaderMap, name: HeaderName, value: Option<impl AsRef<str>>) {
-    if let Some(value) = value.and_then(|value| HeaderValue::from_str(value.as_ref()).ok()) {
+    // A redirect repeats the request's target, which may contain UTF-8. `from_str` accepts only ASCII.
+    if let Some(value) = value.and_then(|value| HeaderValue::from_bytes(value.as_ref().as_bytes()).ok()) {
         headers.insert(name, value);
     }
 }
