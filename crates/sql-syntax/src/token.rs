@@ -82,6 +82,13 @@ pub fn scan_token(text: &[u8]) -> Option<(TokenKind, usize)> {
     })
 }
 
+/// Returns whether `character` is an ASCII letter or is outside ASCII, as SQLite requires of a letter in an identifier.
+///
+/// Unlike [`char::is_alphabetic`], this does not depend on the compiler's version of Unicode (invariant D3).
+pub fn is_letter(character: char) -> bool {
+    character.is_ascii_alphabetic() || !character.is_ascii()
+}
+
 fn is_word_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'$') || !byte.is_ascii()
 }

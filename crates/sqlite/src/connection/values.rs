@@ -13,6 +13,7 @@
 use protocol::request::Parameter;
 use protocol::rows::CellRef;
 use rusqlite::ffi::SQLITE_RANGE;
+use sql_syntax::is_letter;
 
 use crate::ffi::statement::{Execution, SqlError};
 
@@ -63,8 +64,7 @@ pub trait Bind<'v> {
 impl<'v> Bindings<'v> {
     /// Creates the bindings for one SQL string, and validates the names in `values`.
     pub fn new(values: &'v [Parameter], reported_count: ReportedCount) -> Result<Self, SqlError> {
-        let has_invalid_name =
-            |value: &&Parameter| value.name.chars().next().is_some_and(|first| !first.is_alphabetic());
+        let has_invalid_name = |value: &&Parameter| !value.name.is_empty() && !value.name.starts_with(is_letter);
         if let Some(value) = values.iter().find(has_invalid_name) {
             return Err(SqlError::with_code(
                 SQLITE_RANGE,

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rusqlite::{Connection, Row};
+use sql_syntax::is_letter;
 
 #[cfg(test)]
 mod tests;
@@ -162,8 +163,7 @@ fn estimate_cost<'q>(sql: &'q str, mut on_token: impl FnMut(&'q str)) -> ParseCo
 /// Returns whether `token` is an identifier or keyword, as opposed to a literal, parameter or operator.
 fn is_name(token: &str) -> bool {
     let is_literal = token.eq_ignore_ascii_case("NULL") || token.eq_ignore_ascii_case("X");
-    let starts_like_name =
-        token.starts_with(|first: char| first.is_alphabetic() || matches!(first, '_' | '"' | '`' | '['));
+    let starts_like_name = token.starts_with(|first: char| is_letter(first) || matches!(first, '_' | '"' | '`' | '['));
     starts_like_name && !is_literal
 }
 

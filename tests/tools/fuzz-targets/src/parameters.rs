@@ -127,7 +127,11 @@ fn to_owned_cell(cell: &CellRef<'_>) -> Cell {
 
 /// Returns the rows or the error message expected under the rules in docs/reference/http-api.md, "Statements".
 fn expected_rows(template: &Template, values: &[Parameter], got: ReportedCount) -> Result<Vec<Vec<Cell>>, String> {
-    let has_invalid_name = |value: &&Parameter| !value.name.is_empty() && !value.name.starts_with(char::is_alphabetic);
+    let has_invalid_name = |value: &&Parameter| {
+        value
+            .name
+            .starts_with(|first: char| first.is_ascii() && !first.is_ascii_alphabetic())
+    };
     if let Some(invalid) = values.iter().find(has_invalid_name) {
         return Err(format!("name {:?} does not begin with a letter", invalid.name));
     }

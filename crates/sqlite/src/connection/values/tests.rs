@@ -103,6 +103,14 @@ fn positional_and_named_values_can_be_mixed() {
     );
 }
 
+/// Unicode has not assigned U+50000 yet. A release whose tables call it a letter must have the same result.
+#[test]
+fn name_may_begin_with_any_character_outside_ascii() {
+    for name in ["é", "€", "\u{50000}"] {
+        assert_eq!(query_text(&format!("SELECT :{name}"), &[named_int(name, 1)]), "1");
+    }
+}
+
 #[test]
 fn name_with_prefix_is_rejected() {
     assert_eq!(
