@@ -128,8 +128,8 @@ impl RequestBody {
                     self.incoming = None;
                     return Err(error.into());
                 }
-                // hyper reports RST_STREAM with the code NO_ERROR as the end of the body. Accepting such a body would
-                // execute a prefix of the SQL, e.g. a DELETE without its WHERE clause.
+                // Some versions of hyper report RST_STREAM with the code NO_ERROR as the end of the body. Accepting
+                // such a body would execute a prefix of the SQL, e.g. a DELETE without its WHERE clause.
                 None if self.version == Version::HTTP_2 && !incoming.is_end_stream() => {
                     self.incoming = None;
                     return Err(BodyError::Reset);

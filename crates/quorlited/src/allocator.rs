@@ -1,7 +1,7 @@
 //! The server's allocator, which returns freed memory to the kernel promptly, so that a node can run under a small
 //! memory limit.
 //!
-//! mimalloc is fast for small blocks, but it retains freed memory for one second, and it copies a block to enlarge it.
+//! mimalloc is fast for small blocks, but it retains freed memory for a few seconds, and it copies a block to enlarge it.
 //! With mimalloc alone, a burst of uploads would occupy several times the memory that the node's memory budget has
 //! granted to them. Large blocks therefore come from the system allocator, which can enlarge them in place, and lets
 //! any thread return their memory to the kernel.
