@@ -208,24 +208,35 @@ impl<'s> Session<'s> {
     pub async fn lock(&self, revision: &Revision) -> Result<MutexGuard<'_, View>, Error> {
         let mut view = self.view.lock().await;
         if view.read_at.is_none_or(|read_at| read_at.elapsed() >= REFRESH_INTERVAL) {
-            // The old catalog may be large.
-            view.read_at = None;
-            view.catalog = Catalog::default();
-            view.catalog = self.repository().read_catalog(&CorruptObjects::new()).await?;
-            view.read_at = Some(Instant::now());
-            if !view.listed_backups.is_empty() && view.listed_backups.is_disjoint(&view.catalog.backups) {
-                warn!(
-                    destination = view.catalog.location,
-                    "found none of the earlier backups; check that the backup disk is mounted, and that nothing else \
-                     deletes backups"
-                );
-            }
-            view.listed_backups = view.catalog.backups.clone();
-            view.has_uploaded = false;
-            view.version += 1;
+            self.read_catalog(&mut view).await?;
         }
+        let had_no_records = view.catalog.records.is_empty();
         self.store_records(&mut view, revision).await?;
+        // The disk may have been mounted after it was listed as empty.
+        if had_no_records && !view.catalog.records.is_empty() {
+            self.read_catalog(&mut view).await?;
+            self.store_records(&mut view, revision).await?;
+        }
         Ok(view)
+    }
+
+    async fn read_catalog(&self, view: &mut View) -> Result<(), Error> {
+        // The old catalog may be large.
+        view.read_at = None;
+        view.catalog = Catalog::default();
+        view.catalog = self.repository().read_catalog(&CorruptObjects::new()).await?;
+        view.read_at = Some(Instant::now());
+        if !view.listed_backups.is_empty() && view.listed_backups.is_disjoint(&view.catalog.backups) {
+            warn!(
+                destination = view.catalog.location,
+                "found none of the earlier backups; check that the backup disk is mounted, and that nothing else \
+                     deletes backups"
+            );
+        }
+        view.listed_backups = view.catalog.backups.clone();
+        view.has_uploaded = false;
+        view.version += 1;
+        Ok(())
     }
 
     async fn store_records(&self, view: &mut View, revision: &Revision) -> Result<(), Error> {

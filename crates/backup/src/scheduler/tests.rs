@@ -393,6 +393,25 @@ async fn discarded_entries_are_a_gap_that_an_extra_backup_heals() {
     );
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn archive_resumes_without_a_gap_if_its_disk_is_mounted_right_after_a_listing() {
+    let mut fixture = Fixture::start(CONTINUOUS).await;
+    let (archived, _) = fixture.write_and_archive("CREATE TABLE t(v)").await;
+    fixture.stop().await;
+    let node = fixture.node.node.clone();
+    assert!(node.snapshots().take(Some(0)).await.unwrap());
+    fixture.wait_until(|| node.status().purged >= archived).await;
+    let (index, hash) = fixture.write("INSERT INTO t VALUES(1)").await;
+    fixture.write("INSERT INTO t VALUES(2)").await;
+    let manifests = fixture.find_objects("/backups/");
+
+    fixture.bucket.list_nothing_until_upload();
+    fixture.restart(CONTINUOUS).await;
+    fixture.wait_until_archived().await;
+    assert_eq!(fixture.restore_offline(&at(index)).await, Ok(hash));
+    assert_eq!(fixture.find_objects("/backups/"), manifests);
+}
+
 /// Invariant 7.
 #[tokio::test(flavor = "multi_thread")]
 async fn failed_drill_is_a_problem_until_an_extra_backup_is_stored() {

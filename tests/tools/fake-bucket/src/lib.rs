@@ -108,6 +108,7 @@ struct State {
     truncations: usize,
     denies_deletions: bool,
     reverses_listings: bool,
+    lists_nothing_until_upload: bool,
     /// If set, all requests for other paths, and all listings, are denied.
     only_allowed: Option<String>,
     /// Whether S3 copy requests work. Otherwise they store their empty body, as some services do.
@@ -228,6 +229,11 @@ impl TestBucket {
     /// Makes S3 listings return the objects in descending order.
     pub fn reverse_listings(&self) {
         lock_state(&self.state).reverses_listings = true;
+    }
+
+    /// Makes S3 listings empty until the next upload, like a disk that is mounted between a listing and a write.
+    pub fn list_nothing_until_upload(&self) {
+        lock_state(&self.state).lists_nothing_until_upload = true;
     }
 
     /// Truncates the next `count` responses halfway.
@@ -422,6 +428,9 @@ impl State {
         if let Some(response) = self.handle_google_request(request) {
             return response;
         }
+        if request.method == "PUT" {
+            self.lists_nothing_until_upload = false;
+        }
         if self.is_locked && request.method == "PUT" && !request.has_checksum {
             let message = "Content-MD5 OR x-amz-checksum- HTTP header is required for Put Object requests with Object Lock parameters";
             let body = format!("<Error><Code>InvalidRequest</Code><Message>{message}</Message></Error>");
@@ -510,6 +519,9 @@ impl State {
         let mut objects = self.objects_under(request.query.get("prefix").map_or("", String::as_str));
         let after = request.query.get("start-after");
         objects.retain(|(key, _)| after.is_none_or(|after| *key > after));
+        if self.lists_nothing_until_upload {
+            objects.clear();
+        }
         if self.reverses_listings {
             objects.reverse();
         }
