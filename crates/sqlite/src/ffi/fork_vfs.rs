@@ -22,7 +22,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{io, ptr, slice};
 
-use parking_lot::Mutex;
 use rusqlite::ffi::{sqlite3_file, sqlite3_int64, sqlite3_io_methods, sqlite3_vfs};
 use rusqlite::{Connection, ffi};
 
@@ -33,6 +32,9 @@ use crate::ffi::{connection, vfs};
 use crate::storage::disk;
 use crate::storage::disk::{FailureCause, LocalFailure, TemporaryFile};
 use crate::storage::wal::index::{IndexHeader, IndexRegion};
+
+#[cfg(test)]
+mod tests;
 
 /// The database file name that every fork uses.
 pub(crate) const DATABASE_NAME: &str = "quorlite-fork";
@@ -111,8 +113,6 @@ static WAL_METHODS: sqlite3_io_methods = sqlite3_io_methods {
 
 /// Returns the name of the VFS for forks of the database at `path`, registering the VFS on first use.
 pub(crate) fn ensure_registered(path: &Path) -> Result<CString, Error> {
-    /// Serializes registrations.
-    static REGISTRATION_LOCK: Mutex<()> = Mutex::new(());
     let writer = vfs::ensure_registered(path, VfsClock::Entry)?;
     let dir = path.parent().unwrap_or(Path::new(""));
     let invalid_path_error = |_| Error::NodeFailure {
@@ -120,7 +120,7 @@ pub(crate) fn ensure_registered(path: &Path) -> Result<CString, Error> {
         message: "path contains a NUL byte".to_owned(),
     };
     let name = CString::new([b"quorlite-fork:", dir.as_os_str().as_bytes()].concat()).map_err(invalid_path_error)?;
-    let _guard = REGISTRATION_LOCK.lock();
+    let _guard = vfs::REGISTRATION_LOCK.lock();
     // SAFETY: `name` and `writer` are NUL-terminated strings, and the writer's VFS is registered.
     let is_registered = unsafe {
         !ffi::sqlite3_vfs_find(name.as_ptr()).is_null()
@@ -140,7 +140,7 @@ pub(crate) fn ensure_registered(path: &Path) -> Result<CString, Error> {
 ///
 /// # Safety
 ///
-/// `writer` must be null or a registered VFS.
+/// `writer` must be null or a registered VFS, and the caller must hold [`vfs::REGISTRATION_LOCK`].
 unsafe fn register_vfs(name: &CStr, dir: &Path, writer: *mut sqlite3_vfs) -> bool {
     if writer.is_null() {
         return false;
@@ -149,8 +149,7 @@ unsafe fn register_vfs(name: &CStr, dir: &Path, writer: *mut sqlite3_vfs) -> boo
         path: dir.to_owned(),
         writer,
     }));
-    // SAFETY: guaranteed by the caller. A registered VFS is immutable, and the new VFS is leaked on purpose. The
-    // inherited methods do not use `pAppData`.
+    // SAFETY: guaranteed by the caller. The new VFS is leaked on purpose. The inherited methods do not use `pAppData`.
     unsafe {
         let copy = Box::leak(Box::new(*writer));
         copy.zName = name.to_owned().into_raw();

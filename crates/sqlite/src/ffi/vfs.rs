@@ -66,12 +66,16 @@ struct VfsDirectory {
 /// A pointer to SQLite's built-in `unix` VFS, which Quorlite's VFS wraps.
 struct UnixVfs(*mut ffi::sqlite3_vfs);
 
-// SAFETY: a registered VFS is immutable and lives until the process ends.
+// SAFETY: a registered VFS lives until the process ends.
 unsafe impl Send for UnixVfs {}
-// SAFETY: a registered VFS is immutable and lives until the process ends, so threads can share it.
+// SAFETY: only `pNext` changes after the registration, and this crate accesses it only under `REGISTRATION_LOCK`.
 unsafe impl Sync for UnixVfs {}
 
 static UNIX_VFS: OnceLock<Result<UnixVfs, String>> = OnceLock::new();
+
+/// Serializes the registrations of every kind of VFS. A registration copies an existing VFS, and SQLite then changes the
+/// `pNext` field of the default VFS, so two registrations would race even if their names differ.
+pub(super) static REGISTRATION_LOCK: Mutex<()> = Mutex::new(());
 
 thread_local! {
     /// The timestamp of the entry that this thread is applying, in microseconds since the Unix epoch.
@@ -114,8 +118,6 @@ pub(crate) fn ensure_read_only_registered(path: &Path) -> Result<CString, Error>
 }
 
 fn ensure_variant_registered(path: &Path, clock: VfsClock, access: VfsAccess) -> Result<CString, Error> {
-    /// Serializes registrations.
-    static REGISTRATION_LOCK: Mutex<()> = Mutex::new(());
     let registration_error = |message: &str| Error::NodeFailure {
         what: "register the VFS".to_owned(),
         message: message.to_owned(),
@@ -147,7 +149,7 @@ fn ensure_variant_registered(path: &Path, clock: VfsClock, access: VfsAccess) ->
 ///
 /// # Safety
 ///
-/// SQLite must be initialized.
+/// SQLite must be initialized, and the caller must hold [`REGISTRATION_LOCK`].
 unsafe fn register_vfs(name: &CStr, dir: &Path, clock: VfsClock, access: VfsAccess) -> bool {
     let dir = Box::leak(Box::new(VfsDirectory {
         path: dir.to_owned(),
