@@ -354,6 +354,16 @@ def test_memory(make_cluster, start_in_cgroups, scale, megabytes):
     assert took < RECOVERY_S, f"recovered only after {took:.1f} s"
 
 
+def clear_openssl_errors():
+    """Empties this thread's OpenSSL error queue, as Python does whenever it rejects a cipher list.
+
+    Python leaves the error of a failed TLS write in that queue, and raises it again for the next TLS socket that would
+    block, although that socket is intact. See https://github.com/python/cpython/issues/148594.
+    """
+    with contextlib.suppress(ssl.SSLError):
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).set_ciphers("invalid")
+
+
 class AnonymousFlood:
     """Connections that each send `payload`, and then neither read nor close."""
 
@@ -384,6 +394,7 @@ class AnonymousFlood:
         except OSError:
             # The node may close an anonymous connection at any time.
             self.unsent[connection] = b""
+            clear_openssl_errors()
 
     def resume(self):
         for connection in self.unsent:
