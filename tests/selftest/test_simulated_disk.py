@@ -108,7 +108,7 @@ fd = put("a", b"abc"); os.posix_fallocate(fd, 0, 8); os.fsync(fd)
         "copies inside the kernel",
         """
 one = put("a", b"abcdef"); two = put("b", b""); os.lseek(one, 0, 0)
-# Python lacks os.copy_file_range if it was built for an old glibc.
+# Python has no os.copy_file_range if it was built for an old glibc.
 assert ctypes.CDLL(None).copy_file_range(one, None, two, None, ctypes.c_size_t(6), 0) == 6; os.fsync(two)
 three = put("c", b""); os.lseek(one, 0, 0); os.sendfile(three, one, 0, 6)
 """,
