@@ -55,7 +55,8 @@ def python(name, cache, _is_secure):
     pins = HERE / name / "requirements.txt"
     directory, is_installed = cache_directory(name, cache, pins)
     interpreter = directory / "bin" / "python"
-    if not is_installed:
+    # The cache can outlive the interpreter that it links to, which may be in the build directory of another checkout.
+    if not (is_installed and interpreter.exists()):
         shutil.rmtree(directory, ignore_errors=True)
         run_tool([find_python(pins), "-m", "venv", directory], cwd=cache)
         run_tool([interpreter, "-m", "pip", "install", "--quiet", "--no-deps", "-r", pins], cwd=cache)
