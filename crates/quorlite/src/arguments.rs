@@ -216,11 +216,16 @@ fn ca_cert_from_environment() -> Option<PathBuf> {
     env_var("QUORLITE_CA_CERT").map(PathBuf::from)
 }
 
-/// Returns whether a command-line argument is a URL, as opposed to a file name or SQL. A space can follow the comma
-/// between two hosts.
+/// Returns whether a command-line argument is a URL, as opposed to a file name or SQL.
 pub fn is_url(argument: &str) -> bool {
-    let has_url_syntax = argument.contains("://") || argument.contains("?authToken=");
-    has_url_syntax && !argument.replace(", ", ",").contains(char::is_whitespace)
+    let has_url_syntax = argument.contains("://") || argument.contains("authToken=");
+    has_url_syntax && !has_several_words(argument)
+}
+
+/// Returns whether `argument` has whitespace that an address cannot have. A space can follow the comma between two hosts,
+/// and a value from a file can end with a line break.
+fn has_several_words(argument: &str) -> bool {
+    argument.trim().replace(", ", ",").contains(char::is_whitespace)
 }
 
 /// Parses a list of node addresses. `source` is the option or environment variable that the list comes from.
@@ -245,10 +250,10 @@ fn invalid_hosts_error(source: &str, text: &str, reason: &str) -> UsageError {
 pub fn hide_secrets(mut message: String, args: &[String]) -> String {
     for value in args.iter().flat_map(|arg| possible_values(arg)) {
         let has_password = value.rsplit_once('@').is_some_and(|(user, _)| user.contains(':'));
-        if (has_password || value.contains("authToken=")) && !value.replace(", ", ",").contains(char::is_whitespace) {
+        if (has_password || value.contains("authToken=")) && !has_several_words(value) {
             // A quoted value may contain escape sequences.
             message = message.replace(&format!("{value:?}"), "\"[redacted]\"");
-            message = message.replace(value, "[redacted]");
+            message = message.replace(value.trim(), "[redacted]");
         }
     }
     message

@@ -10,7 +10,7 @@ use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
-use crate::arguments::ConnectionArguments;
+use crate::arguments::{ConnectionArguments, hide_secrets};
 use crate::client::ApiClient;
 use crate::output::text::replace_control_chars;
 
@@ -114,8 +114,10 @@ impl CommonArguments {
             }
             Err(error) => error,
         };
+        // `main` has rejected arguments that are not UTF-8.
+        let args = Vec::from_iter(std::env::args_os().skip(1).filter_map(|arg| arg.into_string().ok()));
         // Each message already includes its cause.
-        let message = error.to_string();
+        let message = hide_secrets(error.to_string(), &args);
         let is_unknown = error.is::<OutcomeUnknown>();
         if self.json {
             let report = json!({"error": message, "is_outcome_unknown": is_unknown});

@@ -80,6 +80,7 @@ fn address_with_a_secret_is_rejected_without_showing_it() {
     // An argument that is not recognized as a URL is quoted in the usage error.
     assert!(is_url("https://:s3cret@db1:4001, db2:4001"));
     assert!(is_url("db1:4001?authToken=s3cret"));
+    assert!(is_url("db1:4001?tls=0&authToken=s3cret"));
     assert!(!is_url("SELECT 'http://db1', 1"));
 }
 

@@ -42,11 +42,30 @@ fn errors_do_not_quote_a_misplaced_address_with_a_secret() {
         "-s https -c https://:s3cret@db1:4001",
         "doctor --token-file https://:s3cret@db1:4001",
         "bench --rqbench -n https://:s3cret@db1:4001 x",
+        "status -s https -c https://:s3cret@db1:4001,db2:4001",
+        "status --json -s https -c https://:s3cret@db1:4001",
     ] {
         let output = run_quorlite(line);
         let error = String::from_utf8_lossy(&output.stderr);
         assert!(!output.status.success(), "{line}");
         assert!(error.contains("[redacted]") && !error.contains("s3cret"), "{error}");
+        assert!(!String::from_utf8_lossy(&output.stdout).contains("s3cret"), "{line}");
+    }
+}
+
+#[test]
+fn errors_do_not_quote_an_address_that_ends_with_whitespace() {
+    for end in ["\r", "\n", " "] {
+        for words in ["", "proxy", "doctor", "status", "proxy --listen", "--token-file"] {
+            let output = Command::new(env!("CARGO_BIN_EXE_quorlite"))
+                .args(words.split_whitespace())
+                .arg(format!("https://:s3cret@db1:4001{end}"))
+                .output()
+                .unwrap();
+            let error = String::from_utf8_lossy(&output.stderr);
+            assert!(!output.status.success(), "{words} {end:?}");
+            assert!(error.contains("Error: ") && !error.contains("s3cret"), "{error}");
+        }
     }
 }
 
