@@ -38,8 +38,10 @@ SCHEMA_TOKENS = 990_000
 # Rows of literals do not count as tokens, so only memory limits them.
 LITERAL_ROWS = 3_000_000
 
-# The known overruns; see "Memory and timeouts" in docs/internals/minor-issues.md. The nested joins end a few seconds
+# The known overruns; see "Timeouts and memory" in docs/reference/known-issues.md. The nested joins end a few seconds
 # late. The rename is not sent, because it would block the node's writes for minutes.
+# `prepare-progress.patch` counts neither `columnTypeImpl` nor the searches in `sqlite3RenameTokenRemap`,
+# `renameTokenFind` and `renameColumnTokenNext`.
 NESTED_JOINS = "FROM {t AS t#, (}t{)}"
 BLOCKING_RENAME = "(WITH c(c0{, c0}) AS (SELECT 0) SELECT 1) ;; CREATE TABLE n AS SELECT * FROM v ;; ALTER TABLE"
 
