@@ -10,7 +10,7 @@
 name: quorlite-cluster
 
 x-node: &node
-  image: quorlite:0.3.0
+  image: quorlite:0.4.0
   # If the image is missing, n1 builds it instead of searching Docker Hub for that name.
   pull_policy: never
   command: ["-bootstrap-expect=3", "-join=n1:4002,n2:4002,n3:4002"]

@@ -12,7 +12,7 @@ name: quorlite
 
 services:
   quorlite:
-    image: quorlite:0.3.0
+    image: quorlite:0.4.0
     # If the image is missing, build it instead of searching Docker Hub for that name.
     pull_policy: never
     build: {context: .., dockerfile: deploy/image/Dockerfile}

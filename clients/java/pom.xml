@@ -4,7 +4,7 @@
 
   <groupId>quorlite</groupId>
   <artifactId>quorlite-jdbc</artifactId>
-  <version>0.3.0</version>
+  <version>0.4.0</version>
   <name>Quorlite JDBC driver</name>
 
   <licenses>

@@ -156,7 +156,7 @@ spec:
                   matchLabels: {app: quorlite}
       containers:
         - name: quorlited
-          image: quorlite:0.3.0
+          image: quorlite:0.4.0
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

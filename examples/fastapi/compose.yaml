@@ -1,6 +1,6 @@
-# The application with a three-node cluster. Build the image quorlite:0.3.0 first; see README.md.
+# The application with a three-node cluster. Build the image quorlite:0.4.0 first; see README.md.
 x-node: &node
-  image: quorlite:0.3.0
+  image: quorlite:0.4.0
   command: ["-bootstrap-expect=3", "-join=n1:4002,n2:4002,n3:4002"]
   restart: unless-stopped
   stop_grace_period: 30s

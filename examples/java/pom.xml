@@ -21,7 +21,7 @@
     <dependency>
       <groupId>quorlite</groupId>
       <artifactId>quorlite-jdbc</artifactId>
-      <version>0.3.0</version>
+      <version>0.4.0</version>
     </dependency>
     <dependency>
       <groupId>org.hibernate.orm</groupId>

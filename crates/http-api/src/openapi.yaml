@@ -1,7 +1,7 @@
 openapi: 3.0.3
 info:
   title: Quorlite
-  version: "0.3.0"
+  version: "0.4.0"
   description: SQLite replicated with Raft. The API is compatible with rqlite v10; see docs/reference/http-api.md for details. Cross-origin browser requests return 403 unless the origin is allowed.
   license:
     name: MIT OR Apache-2.0

@@ -17,6 +17,8 @@ use common::OLDER_RELEASE_HINT;
 pub enum ClusterVersion {
     /// The rules of 0.3.0.
     V8 = 8,
+    /// The rules of 0.4.0.
+    V9 = 9,
     /// A later version with the rules of [`Self::NEWEST`], to which only tests raise a cluster. No release will have its
     /// number, so a debug build still rejects the data of the real next release.
     #[cfg(debug_assertions)]
@@ -41,13 +43,14 @@ impl ClusterVersion {
     pub const OLDEST: Self = Self::V8;
 
     /// The newest version that this release supports.
-    pub const NEWEST: Self = Self::V8;
+    pub const NEWEST: Self = Self::V9;
 
     /// Returns the version that has exactly this `number`. The rules of any other version could change a write's result.
     pub fn from_number(number: u32) -> Result<Self, UnsupportedVersion> {
         match number {
             ..8 => Err(UnsupportedVersion::Older(number)),
             8 => Ok(Self::V8),
+            9 => Ok(Self::V9),
             #[cfg(debug_assertions)]
             1_000_000 => Ok(Self::NextForTests),
             _ => Err(UnsupportedVersion::Newer(number)),
