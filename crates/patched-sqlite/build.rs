@@ -76,6 +76,7 @@ fn build() -> Result<()> {
     let vec_source = out_dir.join("sqlite-vec.c");
     let mut patches = apply_patches("sqlite", &sqlite_dir.join("sqlite3.c"), &sqlite_source)?;
     patches.extend(apply_patches("sqlite-vec", &vec_dir.join("sqlite-vec.c"), &vec_source)?);
+    println!("cargo::rustc-env=PATCHES={}", patches.join(" "));
 
     // `list-patches.patch` inserts this macro into the array of compile options.
     let patch_list: String = patches

@@ -11,7 +11,7 @@
 //!
 //! 1. Change the version of `libsqlite3-sys` or `sqlite-vec` in the workspace's `Cargo.toml`. The build fails if a
 //!    patch no longer applies.
-//! 2. Delete each patch whose test passes without it, and remove its name from `sqlite::connection::patches`.
+//! 2. Delete each patch whose test passes without it.
 //! 3. Review new calls of `sqlite3_randomness`. The unpatched calls produce only WAL salts, journal checksums,
 //!    temporary names, and `random()` in reads.
 //! 4. Read the diff between the releases. Look for changes to the order of WAL writes, the errors that roll back a
@@ -24,3 +24,6 @@
 
 /// The directory that contains `sqlite3.h` and `sqlite3ext.h`, for tests that compile an extension.
 pub const INCLUDE_DIR: &str = env!("OUT_DIR");
+
+/// The names of the applied patches, such as `sqlite/geopoly-nan`, separated by spaces.
+pub const PATCHES: &str = env!("PATCHES");

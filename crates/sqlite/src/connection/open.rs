@@ -167,7 +167,10 @@ pub(crate) fn open_for_inspection(path: &Path) -> Result<Connection, Error> {
 /// Opens only the database file at `path`, for reading. SQLite takes no locks and ignores the WAL.
 pub(crate) fn open_immutable(path: &Path, vfs: &CStr) -> Result<Connection, Error> {
     let flags = OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_NO_MUTEX | OpenFlags::SQLITE_OPEN_URI;
-    Connection::open_with_flags_and_vfs(immutable_uri(path), flags, vfs).map_err(Error::sqlite("open a database"))
+    let connection = Connection::open_with_flags_and_vfs(immutable_uri(path), flags, vfs)
+        .map_err(Error::sqlite("open a database"))?;
+    connection::set_bug_fixes(&connection, ClusterVersion::NEWEST);
+    Ok(connection)
 }
 
 /// Returns the URI that opens the database at `path` as an immutable file.
@@ -216,6 +219,7 @@ fn apply_common_settings(connection: &Connection, options: &DatabaseOptions, cac
             .set_db_config(setting, on)
             .map_err(Error::sqlite("configure a connection"))?;
     }
+    connection::set_bug_fixes(connection, ClusterVersion::NEWEST);
     set_pragma(connection, "cache_size", &format!("-{cache_kib}"))?;
     functions::install_linear_time_functions(connection)?;
     functions::install_math_functions(connection)

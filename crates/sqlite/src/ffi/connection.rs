@@ -21,6 +21,7 @@ use std::sync::{Arc, OnceLock};
 use std::{ptr, slice};
 
 use protocol::request::RowidState;
+use protocol::version::ClusterVersion;
 use rusqlite::{Connection, DEFAULT_NAME, LoadExtensionGuard, ffi};
 
 use crate::error;
@@ -149,6 +150,16 @@ pub(crate) fn swap_rowid_kind(connection: &Connection, kind: RowidKind) -> Rowid
         3 => RowidKind::Hidden,
         _ => RowidKind::Unchanged,
     }
+}
+
+/// Makes the connection compute the results of `version`: SQLite's known bugs are fixed from version 9; see
+/// `bug-fix-switch.patch`. A change expires all prepared statements. Otherwise, the call costs almost nothing.
+pub(crate) fn set_bug_fixes(connection: &Connection, version: ClusterVersion) {
+    unsafe extern "C" {
+        fn quorlite_set_bug_fixes(db: *mut ffi::sqlite3, is_enabled: c_int);
+    }
+    // SAFETY: the handle is alive, and only this thread uses it.
+    unsafe { quorlite_set_bug_fixes(connection.handle(), c_int::from(version >= ClusterVersion::V9)) }
 }
 
 /// Returns one line for each table, view and index in the schema that `connection` has loaded, with the estimates that

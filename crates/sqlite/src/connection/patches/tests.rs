@@ -4,12 +4,13 @@ use rusqlite::hooks::{AuthAction, AuthContext, Authorization};
 use rusqlite::limits::Limit;
 use rusqlite::{Connection, ErrorCode};
 
-use super::{REQUIRED_PATCHES, check_compile_options, check_patches, list_applied_patches};
+use super::{check_compile_options, check_patches, list_applied_patches};
 use crate::ffi::connection::compile_options;
 
 #[test]
 fn sqlite_has_exactly_the_required_patches() {
-    assert_eq!(list_applied_patches(&compile_options()), REQUIRED_PATCHES);
+    let applied = list_applied_patches(&compile_options()).join(" ");
+    assert_eq!(applied, patched_sqlite::PATCHES);
     assert_eq!(check_patches(), Ok(()));
 }
 
