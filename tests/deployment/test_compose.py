@@ -41,7 +41,7 @@ MINIMAL_COMPOSE = 'services: {quorlite: {image: "quorlite:latest", ports: ["127.
 CLUSTER_PORTS = (4001, 4011, 4021)
 DOCKER_STOP_TIMEOUT_S = 10
 PAGE = ROOT / "docs/operations/docker.md"
-RUNBOOK = ROOT / "docs/operations/disaster-recovery.md"
+UNDO = ROOT / "docs/operations/undo.md"
 TEST_NODE_PORT = 14001
 
 
@@ -115,7 +115,7 @@ def check_single_node(file):
 def check_undo():
     """Checks that the single node enforces foreign keys, and has the log archive that an undo needs."""
     (open_shell,) = re.findall(r"open a shell in the container with `(.*?)`", PAGE.read_text())
-    steps = "".join(commands for commands, _ in find_section_blocks(RUNBOOK.read_text(), "Undo a bad DELETE or UPDATE"))
+    steps = "".join(commands for commands, _ in find_section_blocks(UNDO.read_text(), "Undo a bad DELETE or UPDATE"))
     with Project(ROOT / "deploy/compose.yaml") as project:
         fetch("localhost:4001/readyz")
         project.run_script("quorlite", DELETE_WITH_CASCADE)

@@ -44,6 +44,7 @@ RUNBOOK = ROOT / "docs/operations/disaster-recovery.md"
 RARE_FAILURES = ROOT / "docs/operations/rare-failures.md"
 REPLICAS = ROOT / "docs/operations/read-replicas.md"
 TLS = ROOT / "docs/operations/tls.md"
+UNDO = ROOT / "docs/operations/undo.md"
 UPGRADES = ROOT / "docs/operations/upgrades.md"
 # The runbook's placeholder for the log index that `quorlite backup search` has printed.
 EXAMPLE_INDEX = "48213"
@@ -673,7 +674,7 @@ class Runbook:
 
     def __init__(self, system, cgroup, directory):
         self.system, self.cgroup, self.directory = system, cgroup, directory
-        self.page = RUNBOOK.read_text() + RARE_FAILURES.read_text()
+        self.page = RUNBOOK.read_text() + RARE_FAILURES.read_text() + UNDO.read_text()
         self.preparation = find_section_blocks(self.page, "Before you start")
         self.followed = {commands for commands, _ in self.preparation + find_section_blocks(self.page, REBUILD)}
         # test_installation.py and test_compose.py run these blocks, which need a single node.

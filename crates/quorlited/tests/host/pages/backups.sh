@@ -21,7 +21,7 @@ start_archiving_node() {
   quorlite backup now
 }
 
-# Runs the runbook's undo. After the accident, the application reuses one ID and deletes a row on purpose. The undo must
+# Runs the page's undo. After the accident, the application reuses one ID and deletes a row on purpose. The undo must
 # keep both changes.
 check_undo_delete() {
   local index commands
@@ -31,7 +31,7 @@ check_undo_delete() {
   index=$(quorlite backup search "DELETE FROM orders" | awk '{print $1}')
   quorlite -e "INSERT INTO orders(item) VALUES('later')"
   quorlite -e "DELETE FROM orders WHERE item = 'canceled'"
-  commands=$(sed -n '/^## Undo a bad DELETE/,/^## /p' "$ROOT/docs/operations/disaster-recovery.md" |
+  commands=$(sed -n '/^## Undo a bad DELETE/,/^## /p' "$ROOT/docs/operations/undo.md" |
     sed -n '/```sh/,/```$/{/```/!p}')
   commands=${commands/quorlite undo/sed -i /canceled/d accident.txt; quorlite undo}
   if bash -ec "$commands"; then false; else [ $? = 3 ]; fi # No foreign key references the orders.
@@ -52,7 +52,7 @@ check_undo_update() {
   expect_value Momo/Max "SELECT group_concat(nick, '/' ORDER BY id) FROM pet"
 }
 
-# Checks the runbook's claim that an undo rebuilds the database from a backup, even directly after a preview.
+# Checks the page's claim that an undo rebuilds the database from a backup, even directly after a preview.
 check_each_undo_rebuilds() {
   local index
   quorlite -e "DELETE FROM pet"
