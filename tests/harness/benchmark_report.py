@@ -91,8 +91,8 @@ PGBENCH_WORKLOADS = [
 PUBLISHED_WORKLOADS = [*APPLICATION_WORKLOADS, *PGBENCH_WORKLOADS, *SERVER_WORKLOADS]
 
 # Quorlite's throughput divided by rqlite's, by the number of clients. These ratios come from a separate run with
-# --rqlited, so every document that shows them names the commit of Quorlite that was measured.
-RQLITE_RATIOS_COMMIT = "f45a9434"
+# --rqlited, so every document that shows them names the version of Quorlite that was measured.
+RQLITE_RATIOS_VERSION = "0.3.0"
 RQLITE_RATIOS = {
     "Durable writes": {1: 1.8, 8: 2.8, 64: 3.1, 256: 3.1},
     "Durable writes, 20 ms round trip": {8: 1.4, 64: 1.4, 256: 1.9},
@@ -106,8 +106,8 @@ RQLITE_RATIOS_NOTE = (
 )
 RQLITE_LARGE_STATEMENTS_NOTE = (
     "Large statements cost more CPU time than on rqlite, mainly because Quorlite hashes every changed row to detect "
-    "replicas that differ. On one node with 400,000 rows, an `UPDATE` of the whole table took 1.7 to 2.3 times as much "
-    "CPU time in three runs, and `INSERT … SELECT` took 1.2 to 1.7 times as much."
+    "replicas that differ. On one node with 400,000 rows, an `UPDATE` of the whole table takes 1.7 to 2.3 times as much "
+    "CPU time, and `INSERT … SELECT` takes 1.2 to 1.7 times as much."
 )
 
 
@@ -350,7 +350,7 @@ def format_pgbench(results):
 
 
 def format_summary(results):
-    """Returns the README's comparison with rqlite and PostgreSQL."""
+    """Returns the README's comparison with PostgreSQL."""
 
     def compare(workload, clients, faster_system):
         cases = select_cases(results, workload, (clients,))
@@ -366,7 +366,7 @@ def format_summary(results):
         f"for interactive transactions ({compare(DJANGO_TRANSACTIONS, 8, 'postgresql')} Django transactions per "
         "second from 8 clients)."
     )
-    return f"{format_rqlite_ratios()}\n\n{textwrap.fill(text, 120)}"
+    return textwrap.fill(text, 120)
 
 
 def format_rqlite_ratios():
@@ -375,9 +375,7 @@ def format_rqlite_ratios():
     rows = [
         [title, *(ratios.get(clients, "–") for clients in client_counts)] for title, ratios in RQLITE_RATIOS.items()
     ]
-    caption = (
-        f"Quorlite's throughput divided by rqlite v10's, with 200 tables, measured on commit `{RQLITE_RATIOS_COMMIT}`:"
-    )
+    caption = f"The throughput of Quorlite {RQLITE_RATIOS_VERSION} divided by that of rqlite v10, with 200 tables:"
     notes = [textwrap.fill(note, 120) for note in (RQLITE_RATIOS_NOTE, RQLITE_LARGE_STATEMENTS_NOTE)]
     return "\n\n".join([caption, format_table(header, rows), *notes])
 
