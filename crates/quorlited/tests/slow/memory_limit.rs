@@ -328,8 +328,7 @@ async fn client_that_sends_its_whole_body_first_learns_of_a_lowered_body_limit()
 async fn stored_statement_count_and_expanded_batch_size_are_limited() {
     let (server, _temp_dir) = start_with_limit(1024, &[]).await;
     let store = |id: usize, sql: &str| json!({"type": "store_sql", "sql_id": id, "sql": sql});
-    // Regression test: the cost of `store_sql` used to grow with the number of stored statements, which made this
-    // request run for minutes.
+    // If the cost of `store_sql` grew with the number of stored statements, this request would run for minutes.
     let results = run_pipeline(&server, (0..132_000).map(|id| store(id, "")).collect()).await;
     assert_eq!(results["results"][131_000]["type"], "ok");
     assert_eq!(results["results"][131_999]["error"]["code"], "SQL_STORE_TOO_LARGE");

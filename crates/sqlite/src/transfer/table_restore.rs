@@ -435,7 +435,7 @@ impl<'c> Comparison<'c> {
         let history = applied.map_or("your migration tool's history table", |_| MIGRATIONS_TABLE);
         Ok(Some(format!(
             "the restore changes the definition of {}; if that reverts a migration, {history} must be restored too, or \
-             later migrations can destroy data; see docs/operations/disaster-recovery.md#revert-a-bad-migration",
+             later migrations can destroy data; see docs/operations/undo.md#revert-a-bad-migration",
             table.name
         )))
     }

@@ -265,8 +265,7 @@ fn add_column_can_validate_existing_rows() {
     }
 }
 
-/// Regression test: a VACUUM must advance the database clock, because the next leader's clock may be behind. Found by
-/// the simulator's oracle (seed 179561492123 at commit f486fea).
+/// A VACUUM must advance the database clock, because the next leader's clock may be behind.
 #[test]
 fn clock_does_not_go_backward_after_a_vacuum() {
     let mut fixture = Fixture::new();

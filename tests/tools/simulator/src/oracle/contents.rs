@@ -96,8 +96,8 @@ impl DatabaseContents {
 /// Returns the ORDER BY terms that sort a WITHOUT ROWID table by its primary key.
 ///
 /// NOT INDEXED is not enough to make the row order deterministic: SQLite may scan any covering index, depending on the
-/// statistics that the connection last read (found by seed 179559785819). Keys that differ under their declared
-/// collation also differ under BINARY, so no two rows compare as equal.
+/// statistics that the connection last read. Keys that differ under their declared collation also differ under BINARY,
+/// so no two rows compare as equal.
 fn primary_key_order(query: QueryFn<'_>, table: &str) -> Result<String, String> {
     let literal = table.replace('\'', "''");
     let columns = query(&format!(
