@@ -12,6 +12,7 @@ pub(crate) mod console;
 pub mod debug;
 pub(crate) mod dry_run;
 pub(crate) mod recovery;
+pub(crate) mod settings;
 pub(crate) mod sql;
 pub(crate) mod status;
 pub(crate) mod transaction;

@@ -22,7 +22,7 @@ use service::{AccessDenied, Authorization, Caller, CallerIdentity, NonLeaderPoli
 
 use crate::endpoint::{
     ApiRoute, HandlerResult, PathMatch, READYZ_PATH, RouteHandler, activity, changes, cluster, console, debug, dry_run,
-    recovery, sql, status, transaction, transfer,
+    recovery, settings, sql, status, transaction, transfer,
 };
 use crate::libsql::{self, socket};
 use crate::logins::{OpenRequest, RequestLogin};
@@ -48,6 +48,7 @@ static ROUTES: &[&[ApiRoute]] = &[
     transfer::ROUTES,
     recovery::ROUTES,
     cluster::ROUTES,
+    settings::ROUTES,
     status::ROUTES,
     debug::ROUTES,
     activity::ROUTES,

@@ -1,5 +1,4 @@
-//! Cluster endpoints: membership, leadership, readiness, operator commands, cluster settings and the client's
-//! permissions.
+//! Cluster endpoints: membership, leadership, readiness, operator commands and the client's permissions.
 
 use std::collections::HashMap;
 use std::io::ErrorKind;
@@ -8,11 +7,10 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use common::duration;
-use common::responses::cluster::{CurrentSettings, StartedVerification, WriteMode};
+use common::responses::cluster::StartedVerification;
 use futures_util::future::join_all;
 use hyper::header::CONTENT_TYPE;
 use hyper::{Method, StatusCode};
-use protocol::entry::SettingsChange;
 use protocol::request::Statement;
 use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use serde::Deserialize;
@@ -49,7 +47,6 @@ pub const ROUTES: &[ApiRoute] = &[
     json_route("/quorlite/hash", Exactly, GET, Permission::Status, Open(|request, backend| Box::pin(handle_hash(request, &backend.service)))),
     json_route("/quorlite/verify", Exactly, POST, Permission::Snapshot, Open(|request, backend| Box::pin(handle_verify(request, &backend.service)))),
     json_route("/quorlite/resync", Exactly, POST, Permission::Load, Open(|request, backend| Box::pin(handle_resync(request, &backend.service)))),
-    json_route("/quorlite/settings", Exactly, GET_POST, Permission::Load, Open(|request, backend| Box::pin(handle_settings(request, &backend.service)))),
     json_route("/quorlite/me", Exactly, GET, Permission::Ui, Always(|request| Box::pin(handle_me(request)))),
 ];
 
@@ -510,7 +507,7 @@ async fn handle_verify(request: &mut ApiRequest, service: &Service) -> HandlerRe
 }
 
 /// Responds with the JSON that `render` builds from the leader's response.
-fn respond_from_leader<T>(
+pub(super) fn respond_from_leader<T>(
     request: &ApiRequest,
     served: Result<Served<T>, service::Error>,
     render: impl FnOnce(T) -> Value,
@@ -521,7 +518,7 @@ fn respond_from_leader<T>(
 }
 
 /// Builds a compact JSON response.
-fn json_response(value: &Value) -> ApiResponse {
+pub(super) fn json_response(value: &Value) -> ApiResponse {
     ApiResponse::json(value.to_string().into_bytes())
 }
 
@@ -532,109 +529,6 @@ async fn handle_resync(request: &mut ApiRequest, service: &Service) -> HandlerRe
         Ok(()) => Ok(json_response(&json!({ "message": RESYNC_NOTICE }))),
         Err(error) => Err(failure::operation_error(request, "", &error).into()),
     }
-}
-
-const FOREIGN_KEYS_NOTICE: &str = "the setting takes effect on every node for all writes after the returned log index, but open connections \
-     of drivers keep their setting; existing rows are not checked for foreign key violations";
-const AUTO_BACKUPS_NOTICE: &str = "the setting takes effect on the leader from the next backup interval";
-const CHANGES_NOTICE: &str = "the setting takes effect on every node for all writes after the returned log index; using -cdc-config or \
-     /db/changes enables change capture automatically";
-const PAUSED_NOTICE: &str = "every voter has applied all writes, and has purged them from its log";
-const RESUMED_NOTICE: &str = "the cluster accepts writes";
-
-/// The body of a request that changes cluster settings.
-#[derive(Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct SettingsBody {
-    foreign_keys: Option<bool>,
-    auto_backups: Option<bool>,
-    changes: Option<bool>,
-    writes: Option<WriteMode>,
-}
-
-/// Returns the cluster settings (GET), or changes them (POST).
-async fn handle_settings(request: &mut ApiRequest, service: &Service) -> HandlerResult {
-    if request.method == Method::POST {
-        return change_settings(request, service).await;
-    }
-    let node = service.node();
-    let stored = node.writer().cluster_settings().await;
-    let stored = stored.map_err(|error| failure::operation_error(request, "", &error.into()))?;
-    // Until the cluster has stored its settings, report the settings from this node's flags.
-    let settings = stored.as_ref().unwrap_or_else(|| node.writer().initial_settings());
-    Ok(json_response(&json!(CurrentSettings {
-        foreign_keys: settings.foreign_keys,
-        auto_backups: !settings.auto_backups_off,
-        changes: settings.captures_changes,
-        writes: if settings.pauses_writes {
-            WriteMode::Paused
-        } else {
-            WriteMode::On
-        },
-    })))
-}
-
-async fn change_settings(request: &mut ApiRequest, service: &Service) -> HandlerResult {
-    let body = request.read_short_body().await?;
-    let requested: SettingsBody =
-        serde_json::from_slice(&body).map_err(|error| invalid_settings_response(&error.to_string()))?;
-    if let Some(mode) = requested.writes {
-        if requested
-            .foreign_keys
-            .or(requested.auto_backups)
-            .or(requested.changes)
-            .is_some()
-        {
-            return Err(invalid_settings_response("writes cannot be changed together with another setting").into());
-        }
-        return change_write_mode(request, service, mode).await;
-    }
-    let notice = match (requested.foreign_keys, requested.auto_backups, requested.changes) {
-        (Some(_), _, _) => FOREIGN_KEYS_NOTICE,
-        (None, Some(_), _) => AUTO_BACKUPS_NOTICE,
-        (None, None, Some(_)) => CHANGES_NOTICE,
-        (None, None, None) => return Err(invalid_settings_response("no setting specified").into()),
-    };
-    let change = SettingsChange {
-        foreign_keys: requested.foreign_keys,
-        auto_backups: requested.auto_backups,
-        captures_changes: requested.changes,
-        ..SettingsChange::default()
-    };
-    let served = service.change_settings(&request.caller, change).await;
-    respond_from_leader(request, served, |reply| {
-        let mut changed = json!({ "index": reply.index, "message": notice });
-        let settings = [
-            ("foreign_keys", requested.foreign_keys),
-            ("auto_backups", requested.auto_backups),
-            ("changes", requested.changes),
-        ];
-        for (name, value) in settings.into_iter().filter(|(_, value)| value.is_some()) {
-            changed[name] = json!(value);
-        }
-        changed
-    })
-}
-
-async fn change_write_mode(request: &mut ApiRequest, service: &Service, mode: WriteMode) -> HandlerResult {
-    let served = service.set_write_mode(&request.caller, mode).await;
-    let notice = match mode {
-        WriteMode::On => RESUMED_NOTICE,
-        WriteMode::Paused => PAUSED_NOTICE,
-    };
-    respond_from_leader(
-        request,
-        served,
-        |index| json!({ "index": index, "message": notice, "writes": mode }),
-    )
-}
-
-fn invalid_settings_response(reason: &str) -> ApiResponse {
-    let text = format!(
-        "invalid settings: {reason}; expected an object such as {{\"foreign_keys\": true}} or {{\"auto_backups\": \
-         true}}"
-    );
-    ApiResponse::failure(StatusCode::BAD_REQUEST, text)
 }
 
 /// The permissions that `/quorlite/me` reports, with their names in the users file.

@@ -1,0 +1,125 @@
+//! `/quorlite/settings`, which shows and changes the cluster settings.
+
+use common::responses::cluster::{CurrentSettings, WriteMode};
+use hyper::{Method, StatusCode};
+use protocol::entry::SettingsChange;
+use serde::Deserialize;
+use serde_json::json;
+use service::{Permission, Service};
+
+use crate::endpoint::PathMatch::Exactly;
+use crate::endpoint::RouteHandler::Open;
+use crate::endpoint::cluster::{json_response, respond_from_leader};
+use crate::endpoint::{ApiRoute, GET_POST, HandlerResult, json_route};
+use crate::failure;
+use crate::request::ApiRequest;
+use crate::response::ApiResponse;
+
+/// The routes handled by this module.
+#[rustfmt::skip]
+pub const ROUTES: &[ApiRoute] = &[
+    json_route("/quorlite/settings", Exactly, GET_POST, Permission::Load, Open(|request, backend| Box::pin(handle_settings(request, &backend.service)))),
+];
+
+const FOREIGN_KEYS_NOTICE: &str = "the setting takes effect on every node for all writes after the returned log index, but open connections \
+     of drivers keep their setting; existing rows are not checked for foreign key violations";
+const AUTO_BACKUPS_NOTICE: &str = "the setting takes effect on the leader from the next backup interval";
+const CHANGES_NOTICE: &str = "the setting takes effect on every node for all writes after the returned log index; using -cdc-config or \
+     /db/changes enables change capture automatically";
+const PAUSED_NOTICE: &str = "every voter has applied all writes, and has purged them from its log";
+const RESUMED_NOTICE: &str = "the cluster accepts writes";
+
+/// The body of a request that changes cluster settings.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct SettingsBody {
+    foreign_keys: Option<bool>,
+    auto_backups: Option<bool>,
+    changes: Option<bool>,
+    writes: Option<WriteMode>,
+}
+
+/// Returns the cluster settings (GET), or changes them (POST).
+async fn handle_settings(request: &mut ApiRequest, service: &Service) -> HandlerResult {
+    if request.method == Method::POST {
+        return change_settings(request, service).await;
+    }
+    let node = service.node();
+    let stored = node.writer().cluster_settings().await;
+    let stored = stored.map_err(|error| failure::operation_error(request, "", &error.into()))?;
+    // Until the cluster has stored its settings, report the settings from this node's flags.
+    let settings = stored.as_ref().unwrap_or_else(|| node.writer().initial_settings());
+    Ok(json_response(&json!(CurrentSettings {
+        foreign_keys: settings.foreign_keys,
+        auto_backups: !settings.auto_backups_off,
+        changes: settings.captures_changes,
+        writes: if settings.pauses_writes {
+            WriteMode::Paused
+        } else {
+            WriteMode::On
+        },
+    })))
+}
+
+async fn change_settings(request: &mut ApiRequest, service: &Service) -> HandlerResult {
+    let body = request.read_short_body().await?;
+    let requested: SettingsBody =
+        serde_json::from_slice(&body).map_err(|error| invalid_settings_response(&error.to_string()))?;
+    if let Some(mode) = requested.writes {
+        if requested
+            .foreign_keys
+            .or(requested.auto_backups)
+            .or(requested.changes)
+            .is_some()
+        {
+            return Err(invalid_settings_response("writes cannot be changed together with another setting").into());
+        }
+        return change_write_mode(request, service, mode).await;
+    }
+    let notice = match (requested.foreign_keys, requested.auto_backups, requested.changes) {
+        (Some(_), _, _) => FOREIGN_KEYS_NOTICE,
+        (None, Some(_), _) => AUTO_BACKUPS_NOTICE,
+        (None, None, Some(_)) => CHANGES_NOTICE,
+        (None, None, None) => return Err(invalid_settings_response("no setting specified").into()),
+    };
+    let change = SettingsChange {
+        foreign_keys: requested.foreign_keys,
+        auto_backups: requested.auto_backups,
+        captures_changes: requested.changes,
+        ..SettingsChange::default()
+    };
+    let served = service.change_settings(&request.caller, change).await;
+    respond_from_leader(request, served, |reply| {
+        let mut changed = json!({ "index": reply.index, "message": notice });
+        let settings = [
+            ("foreign_keys", requested.foreign_keys),
+            ("auto_backups", requested.auto_backups),
+            ("changes", requested.changes),
+        ];
+        for (name, value) in settings.into_iter().filter(|(_, value)| value.is_some()) {
+            changed[name] = json!(value);
+        }
+        changed
+    })
+}
+
+async fn change_write_mode(request: &mut ApiRequest, service: &Service, mode: WriteMode) -> HandlerResult {
+    let served = service.set_write_mode(&request.caller, mode).await;
+    let notice = match mode {
+        WriteMode::On => RESUMED_NOTICE,
+        WriteMode::Paused => PAUSED_NOTICE,
+    };
+    respond_from_leader(
+        request,
+        served,
+        |index| json!({ "index": index, "message": notice, "writes": mode }),
+    )
+}
+
+fn invalid_settings_response(reason: &str) -> ApiResponse {
+    let text = format!(
+        "invalid settings: {reason}; expected an object such as {{\"foreign_keys\": true}} or {{\"auto_backups\": \
+         true}}"
+    );
+    ApiResponse::failure(StatusCode::BAD_REQUEST, text)
+}
