@@ -123,7 +123,7 @@ pub(crate) struct ReplicaHealth {
     pub quarantine: Quarantine,
     pub former_database: FormerDatabase,
     pub corruption: Arc<KnownCorruption>,
-    /// Whether the files in the data directory have been deleted or moved.
+    /// Whether the files in the data directory have been deleted, moved or replaced.
     pub is_directory_missing: AtomicBool,
     pub checksums: CurrentChecksums,
     /// Whether this node must not accept writes as the leader; see [`rules::must_await_successor`].

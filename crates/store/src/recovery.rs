@@ -4,10 +4,12 @@
 //! | Module | Purpose |
 //! | --- | --- |
 //! | [`check`] | checks the data directory of a stopped node |
+//! | `directory` | detects that the data directory of a running node is gone or replaced |
 //! | `identity` | decides which identity a process starts with |
 //! | [`new_membership`] | replaces the membership of a cluster that has permanently lost its quorum |
 
 pub mod check;
+pub(crate) mod directory;
 pub(crate) mod identity;
 pub mod new_membership;
 

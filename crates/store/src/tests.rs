@@ -13,6 +13,7 @@ use crate::last_copy::{LAST_COPY_FORMAT, LastCopyRecord};
 use crate::node::archive::ArchiveSegment;
 use crate::node::tasks::schedule::{LastRun, SCHEDULE_FORMAT};
 use crate::raft::log::evidence::{EVIDENCE_FORMAT, EvidenceRecord};
+use crate::recovery::directory::REPLACED_FORMAT;
 use crate::recovery::identity::{IDENTITY_FORMAT, NodeIdentity};
 
 #[test]
@@ -40,6 +41,7 @@ fn frozen_format_of_state_files() {
         ("placeholder", PLACEHOLDER_FORMAT),
         ("quarantine", QUARANTINE_FORMAT),
         ("recall", HINTS_FORMAT),
+        ("replaced", REPLACED_FORMAT),
         ("unreproduced", UNREPRODUCED_FORMAT),
         ("verification", VERIFICATION_FORMAT),
         ("verified", SCHEDULE_FORMAT),

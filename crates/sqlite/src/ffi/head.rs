@@ -125,11 +125,10 @@ impl WalGauge {
         self.0.upgrade().map_or(0, |head| head.measure_checkpoint_bytes(0))
     }
 
-    /// Returns whether this is the open WAL of `database`, and its file has been deleted. The file's name would not
-    /// reveal that, because every new connection creates a missing WAL. Blocks if the file system hangs.
-    pub fn is_deleted(&self, database: &Path) -> bool {
-        let head = self.0.upgrade().filter(|head| head.database_path == database);
-        head.is_some_and(|head| head.wal.metadata().is_ok_and(|metadata| metadata.nlink() == 0))
+    /// Returns the metadata of the open file, if this is the WAL of `database`. Blocks if the file system hangs.
+    pub fn read_metadata(&self, database: &Path) -> Option<std::fs::Metadata> {
+        let head = self.0.upgrade().filter(|head| head.database_path == database)?;
+        head.wal.metadata().ok()
     }
 }
 

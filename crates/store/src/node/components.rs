@@ -17,6 +17,7 @@ use crate::node::proposal_queue::ProposalQueue;
 use crate::node::write_lock::WriteLock;
 use crate::problems::ProblemList;
 use crate::raft::Consensus;
+use crate::recovery::directory::DirectoryCheck;
 use crate::state::NodeState;
 
 /// The input to the constructors of the handles and the background tasks, each of which clones the parts that it uses.
@@ -31,6 +32,7 @@ pub(super) struct Components {
     pub executor: Executor,
     pub log: raft_log::Log,
     pub databases: Arc<Databases>,
+    pub directory: Arc<DirectoryCheck>,
     pub changes: ChangeLog,
     pub admission: Admission,
     pub disk_space: Arc<DiskSpace>,

@@ -46,6 +46,7 @@ use crate::problems::ProblemList;
 use crate::raft::log::storage;
 use crate::raft::{ClusterMembership, Consensus, RaftParts};
 use crate::recovery;
+use crate::recovery::directory::DirectoryCheck;
 use crate::recovery::identity::NodeIdentity;
 use crate::recovery::{DatabaseRecovery, identity, new_membership};
 use crate::state::NodeState;
@@ -113,6 +114,7 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
     let identity = recover_cluster(identity, &database_recovery, &applied, &config, &environment).await?;
     check_last_copy(&identity, &database_recovery, &applied, &config)?;
     remove_leftover_loads(&executor, &health).await?;
+    let directory = DirectoryCheck::open(&config.dir, identity.id(), databases.clone(), state.applier.clone())?;
     let committed_at_start = log.status().committed.map_or(0, |at| at.index);
     let consensus = Consensus::start(RaftParts {
         config: &config,
@@ -147,6 +149,7 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
         executor,
         log,
         databases,
+        directory: Arc::new(directory),
         changes,
         committed_at_start,
         closing: closing.subscribe(),

@@ -26,6 +26,7 @@ use crate::node::components::Components;
 use crate::node::disk_space::{DiskSpace, ReclaimableSpace};
 use crate::node::log_space::LogSpace;
 use crate::node::snapshots::Snapshots;
+use crate::recovery::directory::DirectoryCheck;
 use crate::recovery::identity::DirectoryLock;
 
 /// The distance that a scratch directory keeps from the disk watermark. It allows for the bytes that SQLite appends
@@ -48,6 +49,7 @@ pub struct Storage {
     checkpoints: Checkpoints,
     log: Log,
     pub(crate) databases: Arc<Databases>,
+    directory: Arc<DirectoryCheck>,
     runner: Runner,
     disk_space: Arc<DiskSpace>,
     disk_watermark: u64,
@@ -65,6 +67,7 @@ impl Storage {
             checkpoints: Checkpoints::new(components),
             log: components.log.clone(),
             databases: components.databases.clone(),
+            directory: components.directory.clone(),
             runner: components.environment.runner,
             disk_space: components.disk_space.clone(),
             disk_watermark: components.config.disk_watermark,
@@ -170,6 +173,9 @@ impl Storage {
     /// Makes the database durable, checkpoints it, closes all files and unlocks the data directory. Raft must have
     /// stopped.
     pub(super) async fn close(&self) {
+        // A script can replace the directory and stop the node between two periodic checks.
+        let directory = self.directory.clone();
+        let _ = self.runner.run_blocking(move || directory.run()).await;
         match self.executor.make_durable().await {
             Ok(_) => self.checkpoints.complete_at_shutdown().await,
             Err(error) => {

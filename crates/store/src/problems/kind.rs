@@ -97,6 +97,11 @@ problem_kinds! {
         "start the other voters",
         "docs/operations/rare-failures.md#start-from-volume-snapshots",
     }
+    DataDirectoryReplaced("data_directory_replaced", Critical, 0) {
+        "data directory was replaced while the node was running",
+        "keep the original directory, and look in it for missing writes",
+        "docs/operations/troubleshooting.md#data_directory_replaced",
+    }
     CertificateExpired("certificate_expired", Critical, 0) {
         "TLS certificate has expired",
         "replace the certificate; no restart is needed",

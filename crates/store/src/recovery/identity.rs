@@ -32,7 +32,7 @@ use crate::recovery::invalid_data_dir;
 mod tests;
 
 const IDENTITY_FILE: &str = "identity";
-const LOCK_FILE: &str = "lock";
+pub(super) const LOCK_FILE: &str = "lock";
 /// This version also stands for the whole directory, because the file is written first, and can be read without a
 /// recovery of the log or the WAL. Versions 1 to 5 predate 0.3.0.
 pub(crate) const IDENTITY_FORMAT: StateFileFormat = StateFileFormat {

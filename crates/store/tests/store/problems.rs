@@ -53,6 +53,9 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::DiskUnresponsive, |it| move_away(it, "identity").boxed_local()),
     (ProblemKind::DiskUnresponsive, |it| move_away(it, "log").boxed_local()),
     (ProblemKind::DiskUnresponsive, |it| move_away(it, "db").boxed_local()),
+    (ProblemKind::DiskUnresponsive, |it| replace_and_move_back(it, "log").boxed_local()),
+    (ProblemKind::DiskUnresponsive, |it| replace_and_move_back(it, "db").boxed_local()),
+    (ProblemKind::DataDirectoryReplaced, |it| restart_from_replacement(it).boxed_local()),
     (ProblemKind::DiskLow, |it| raise_watermark(it, 50).boxed_local()),
     (ProblemKind::ReplicaDiverged, |it| change_content_of_one_node(it).boxed_local()),
     (ProblemKind::ReplicaRepaired, |it| repair_blocked_node(it).boxed_local()),
@@ -399,6 +402,44 @@ async fn move_away(expected: Expected, name: &str) {
     std::fs::rename(&moved, &path).unwrap();
     expected.assert_disappears(node).await;
     execute_ok(node, &[INSERT]).await;
+}
+
+/// Moves `path` to `moved`, and puts a copy in its place.
+fn replace_with_copy(path: &Path, moved: &Path) {
+    std::fs::rename(path, moved).unwrap();
+    let copied = std::process::Command::new("cp").arg("-R").args([moved, path]).status();
+    assert!(copied.unwrap().success());
+}
+
+async fn replace_and_move_back(expected: Expected, name: &str) {
+    let cluster = form_cluster(&["a"], |_| {}).await;
+    let node = &cluster.nodes[0];
+    let path = cluster.dirs[0].path().join(name);
+    let moved = path.with_extension("moved");
+    replace_with_copy(&path, &moved);
+    expected.assert_appears(node, "have been replaced").await;
+    let error = execute(node, &[INSERT]).await.unwrap_err();
+    assert!(error.to_string().contains("data directory is unavailable"), "{error}");
+    std::fs::remove_dir_all(&path).unwrap();
+    std::fs::rename(&moved, &path).unwrap();
+    expected.assert_disappears(node).await;
+    execute_ok(node, &[INSERT]).await;
+    assert!(!cluster.dirs[0].path().join("replaced").exists());
+}
+
+/// The node stops before its next periodic check.
+async fn restart_from_replacement(expected: Expected) {
+    let cluster = form_cluster(&["a"], |_| {}).await;
+    let dir = cluster.dirs[0].path();
+    let elsewhere = tempfile::tempdir().unwrap();
+    let original = elsewhere.path().join("original");
+    replace_with_copy(dir, &original);
+    cluster.nodes[0].shutdown().await;
+    assert!(!original.join("replaced").exists());
+    let node = reopen_with_runner(Runner::Inline, config(dir, "a", true), &cluster.network).await;
+    expected.assert_appears(&node, "only in the original files").await;
+    std::fs::remove_file(dir.join("replaced")).unwrap();
+    expected.assert_disappears(&node).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,7 +4,6 @@
 //! work therefore runs on another thread. The loop continues to check for problems and to log them, including
 //! `disk_unresponsive`.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -15,7 +14,6 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tracing::debug;
 
-use crate::config::LOG_DIR;
 use crate::database::Databases;
 use crate::environment::Runner;
 use crate::health::ReplicaHealth;
@@ -23,7 +21,7 @@ use crate::node::components::Components;
 use crate::node::disk_space::{DiskSpace, ReclaimableSpace};
 use crate::node::tasks::retention::Retention;
 use crate::problems::{Finding, ProblemKind, ProblemList, Reporter, Watchdog};
-use crate::recovery::identity::is_data_directory;
+use crate::recovery::directory::{DirectoryCheck, DirectoryState};
 use crate::state::NodeState;
 
 /// How long the loop waits for the work before it continues with the previous measurements.
@@ -77,9 +75,7 @@ impl DiskWorker {
 
 /// Measures the free disk space, and releases the space that is no longer needed.
 pub(super) struct DiskCleanup {
-    dir: PathBuf,
-    /// `None` in the simulator, whose log is in memory.
-    log_dir: Option<PathBuf>,
+    directory: Arc<DirectoryCheck>,
     disk_space: Arc<DiskSpace>,
     log_space: Arc<dyn ReclaimableSpace>,
     databases: Arc<Databases>,
@@ -94,8 +90,7 @@ pub(super) struct DiskCleanup {
 impl DiskCleanup {
     pub(super) fn new(components: &Components, log_space: Arc<dyn ReclaimableSpace>) -> Self {
         Self {
-            dir: components.config.dir.clone(),
-            log_dir: Some(components.config.dir.join(LOG_DIR)).filter(|dir| dir.exists()),
+            directory: components.directory.clone(),
             disk_space: components.disk_space.clone(),
             log_space,
             databases: components.databases.clone(),
@@ -129,24 +124,14 @@ impl DiskCleanup {
         reporter.report(self.check_directory().into_iter().chain(self.check_disk_usage()));
     }
 
-    /// Reports a data directory whose files are gone. The node can still use the files that it has open, so it keeps
+    /// Reports a data directory whose files are gone or replaced. The node can still use the files that it has open, so it keeps
     /// running: it may have the last readable copy of the data.
     fn check_directory(&self) -> Option<Finding> {
-        // The handle keeps a load from deleting this generation during the check.
-        let generation = self.databases.current();
-        let has_log = self.log_dir.as_ref().is_none_or(|dir| dir.exists());
-        let database = generation.database();
-        let has_database = database.exists() && !self.state.applier.wal_gauge().is_deleted(&database);
-        let is_present = is_data_directory(&self.dir) && has_log && has_database;
-        self.health.is_directory_missing.store(!is_present, Ordering::Relaxed);
-        if is_present {
-            return None;
-        }
-        let description = format!(
-            "the files in {} have been deleted, moved or hidden by a mount, so a restart would lose this node's data",
-            self.dir.display()
-        );
-        Some(Finding::new(ProblemKind::DiskUnresponsive, description))
+        let state = self.directory.run();
+        self.health
+            .is_directory_missing
+            .store(state != DirectoryState::Intact, Ordering::Relaxed);
+        self.directory.describe(state)
     }
 
     /// Counts the database's free pages if the disk is full.
