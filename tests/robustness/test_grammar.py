@@ -6,8 +6,6 @@ return a result or an error soon after its timeout. Queries run on a read connec
 A definition is parsed again by other code, so each accepted script is followed by a query, which loads the schema, and
 by a SQL dump. Finally, the node restarts, and `backup verify` replays every write.
 
-A group that contains a known overrun checks everything else, and is then reported as an expected failure.
-
 With --short, each template runs in only one context, which the seed selects.
 """
 
@@ -37,13 +35,6 @@ STATEMENT_TOKENS = 1_490_000
 SCHEMA_TOKENS = 990_000
 # Rows of literals do not count as tokens, so only memory limits them.
 LITERAL_ROWS = 3_000_000
-
-# The known overruns; see "Timeouts and memory" in docs/reference/known-issues.md. The nested joins end a few seconds
-# late. The rename is not sent, because it would block the node's writes for minutes.
-# `prepare-progress.patch` counts neither `columnTypeImpl` nor the searches in `sqlite3RenameTokenRemap`,
-# `renameTokenFind` and `renameColumnTokenNext`.
-NESTED_JOINS = "FROM {t AS t#, (}t{)}"
-BLOCKING_RENAME = "(WITH c(c0{, c0}) AS (SELECT 0) SELECT 1) ;; CREATE TABLE n AS SELECT * FROM v ;; ALTER TABLE"
 
 RESET = [
     "DROP VIEW IF EXISTS v",
@@ -123,21 +114,14 @@ def test_largest_statements(make_cluster, quorlited, shell, tmp_path, seed, scal
     wait_until_archived(cluster)
 
     rng = random.Random(seed)
-    known_overruns = []
     for _, cases in TEMPLATES[group::GROUPS]:
         for case in rng.sample(cases, scale(len(cases), short=1)):
-            if BLOCKING_RENAME in case.template:
-                known_overruns.append(f"did not send {case.template}")
-                continue
             search = SizeSearch(node, case)
             print(f"{search.find_largest():>9} times {case.template}")
-            assert not search.overruns or NESTED_JOINS in case.template, search.overruns
-            known_overruns += search.overruns
+            assert not search.overruns, search.overruns
 
     check_not_repaired(node)
     wait_until_archived(cluster)
     node.kill()
     cluster.start(120.0)
     output(shell, "backup", "verify", "--port", str(node.http_port))
-    if known_overruns:
-        pytest.xfail("; ".join(known_overruns))

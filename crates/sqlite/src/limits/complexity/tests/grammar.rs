@@ -176,6 +176,32 @@ fn progress_handler_interrupts_parsing_and_compiling() {
     }
 }
 
+/// Returns how often `sql` calls a progress handler.
+fn count_progress_calls(connection: &mut Connection, sql: &str) -> u32 {
+    let calls = Arc::new(AtomicU32::new(0));
+    let counter = Arc::clone(&calls);
+    let count = move || counter.fetch_add(1, Ordering::Relaxed) == u32::MAX;
+    connection.progress_handler(500, Some(count)).unwrap();
+    connection.execute_batch(sql).unwrap();
+    calls.load(Ordering::Relaxed)
+}
+
+/// A rename searches the list of all names once for each name, without allocating memory.
+#[test]
+fn progress_handler_is_called_during_the_searches_of_a_rename() {
+    for definition in [
+        "CREATE VIEW v AS WITH c(c0{, c0}) AS (SELECT 0) SELECT 1",
+        "CREATE VIEW v AS SELECT 1 IN (a{, a}) FROM t",
+    ] {
+        let [small, large] = [1000, 4000].map(|count| {
+            let mut connection = open_database();
+            connection.execute_batch(&expand(definition, count)).unwrap();
+            count_progress_calls(&mut connection, "ALTER TABLE t RENAME a TO renamed")
+        });
+        assert!(large > 8 * small, "{definition}: {small} and {large} calls");
+    }
+}
+
 #[test]
 fn interrupted_schema_load_does_not_lose_the_statistics() {
     let schema = "CREATE TABLE n(a, b); CREATE INDEX selective ON n(a); CREATE INDEX other ON n(b);
