@@ -1,6 +1,7 @@
 //! Finds the sources of SQLite and sqlite-vec among the crates that Cargo has downloaded, patches them and compiles
 //! them. It does not use the network.
 
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
@@ -72,10 +73,18 @@ fn build() -> Result<()> {
     ] {
         fs::write(out_dir.join(header), read_file(&dir.join(header))?)?;
     }
-    let sqlite_source = out_dir.join("sqlite3.c");
-    let vec_source = out_dir.join("sqlite-vec.c");
-    let mut patches = apply_patches("sqlite", &sqlite_dir.join("sqlite3.c"), &sqlite_source)?;
-    patches.extend(apply_patches("sqlite-vec", &vec_dir.join("sqlite-vec.c"), &vec_source)?);
+    let mut sources = BTreeMap::from([
+        ("sqlite3.c", read_file(&sqlite_dir.join("sqlite3.c"))?),
+        ("sqlite-vec.c", read_file(&vec_dir.join("sqlite-vec.c"))?),
+    ]);
+    let mut patches = Vec::new();
+    // The backports come last, so that no other patch depends on them and each can be deleted.
+    for dir in ["sqlite", "sqlite-vec", "backports"] {
+        patches.extend(apply_patches(dir, &mut sources)?);
+    }
+    for (name, source) in sources {
+        fs::write(out_dir.join(name), source)?;
+    }
     println!("cargo::rustc-env=PATCHES={}", patches.join(" "));
 
     // `list-patches.patch` inserts this macro into the array of compile options.
@@ -87,8 +96,8 @@ fn build() -> Result<()> {
     let sqlite_options = [SQLITE_OPTIONS, &[&patch_option]].concat();
 
     cc::Build::new()
-        .object(compile(&sqlite_source, &sqlite_options)?)
-        .object(compile(&vec_source, &["SQLITE_CORE"])?)
+        .object(compile(&out_dir.join("sqlite3.c"), &sqlite_options)?)
+        .object(compile(&out_dir.join("sqlite-vec.c"), &["SQLITE_CORE"])?)
         // rusqlite does not depend on this crate, so the linker may see the library before the references to it.
         .link_lib_modifier("+whole-archive")
         .try_compile("patched_sqlite")?;
@@ -136,11 +145,11 @@ fn find_package_dir(metadata: &Value, name: &str) -> Result<PathBuf> {
     Ok(dir.ok_or(format!("could not find the package {name}"))?.to_owned())
 }
 
-/// Applies the patches in `patches/LIBRARY` to `original` in alphabetical order, and writes the result to `patched`.
+/// Applies the patches in `patches/DIR` in alphabetical order. `sources` maps each file's name to its content.
 /// Returns the names of the patches, such as `sqlite/geopoly-nan`.
-fn apply_patches(library: &str, original: &Path, patched: &Path) -> Result<Vec<String>> {
+fn apply_patches(dir: &str, sources: &mut BTreeMap<&str, String>) -> Result<Vec<String>> {
     let mut paths = Vec::new();
-    for entry in fs::read_dir(Path::new("patches").join(library))? {
+    for entry in fs::read_dir(Path::new("patches").join(dir))? {
         let path = entry?.path();
         if path.extension().is_some_and(|extension| extension == "patch") {
             paths.push(path);
@@ -148,7 +157,6 @@ fn apply_patches(library: &str, original: &Path, patched: &Path) -> Result<Vec<S
     }
     paths.sort();
 
-    let mut source = read_file(original)?;
     let mut names = Vec::new();
     for path in paths {
         let text = read_file(&path)?;
@@ -157,12 +165,15 @@ fn apply_patches(library: &str, original: &Path, patched: &Path) -> Result<Vec<S
         if patch.hunks().is_empty() {
             return Err(format!("{} contains no changes", path.display()).into());
         }
-        source = diffy::apply(&source, &patch)
-            .map_err(|error| format!("could not apply {} to {}: {error}", path.display(), original.display()))?;
+        let file_name = patch.modified().unwrap_or_default().trim_start_matches("b/");
+        let Some(source) = sources.get_mut(file_name) else {
+            return Err(format!("{} changes the unknown file {file_name:?}", path.display()).into());
+        };
+        *source = diffy::apply(source, &patch)
+            .map_err(|error| format!("could not apply {} to {file_name}: {error}", path.display()))?;
         let name = path.file_stem().unwrap_or_default();
-        names.push(format!("{library}/{}", name.display()));
+        names.push(format!("{dir}/{}", name.display()));
     }
-    fs::write(patched, source)?;
     Ok(names)
 }
 

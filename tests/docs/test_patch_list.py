@@ -1,4 +1,4 @@
-"""The list of SQLite patches, to which the README links, names exactly the patches in the repository."""
+"""The list of SQLite patches, to which the README links, names exactly the patches other than backports."""
 
 import re
 
@@ -15,4 +15,4 @@ def test_every_patch_is_listed():
     for library, names in re.findall(r"^\| (\S+) \| .* \| (`.*`) \|$", table, re.MULTILINE):
         listed += [f"{library.lower()}/{name}.patch" for name in re.findall(r"`(.*?)`", names)]
     directory = ROOT / "crates/patched-sqlite/patches"
-    assert sorted(listed) == sorted(str(path.relative_to(directory)) for path in directory.glob("*/*.patch"))
+    assert sorted(listed) == sorted(str(path.relative_to(directory)) for path in directory.glob("sqlite*/*.patch"))

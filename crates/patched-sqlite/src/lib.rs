@@ -7,11 +7,15 @@
 //! keep replicas identical (invariant D3). Seeding SQLite's random number generator would not be enough for that,
 //! because all threads share the generator, and connections cache what they have computed from it.
 //!
+//! `patches/backports` fixes the bugs that upstream has fixed but not yet released. Each header names upstream's commits.
+//! A fix that can change the result of a write tests `db->bQuorliteFixes`, which `bug-fix-switch.patch` adds.
+//!
 //! # Upgrading SQLite or sqlite-vec
 //!
 //! 1. Change the version of `libsqlite3-sys` or `sqlite-vec` in the workspace's `Cargo.toml`. The build fails if a
 //!    patch no longer applies.
-//! 2. Delete each patch whose test passes without it.
+//! 2. Delete each patch whose test passes without it. If a release contains a backport that tests the switch,
+//!    replace that backport with a patch that keeps the bug while the switch is off, for the entries of version 8.
 //! 3. Review new calls of `sqlite3_randomness`. The unpatched calls produce only WAL salts, journal checksums,
 //!    temporary names, and `random()` in reads.
 //! 4. Read the diff between the releases. Look for changes to the order of WAL writes, the errors that roll back a

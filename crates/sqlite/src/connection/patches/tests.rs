@@ -7,6 +7,8 @@ use rusqlite::{Connection, ErrorCode};
 use super::{check_compile_options, check_patches, list_applied_patches};
 use crate::ffi::connection::compile_options;
 
+mod bug_fixes;
+
 #[test]
 fn sqlite_has_exactly_the_required_patches() {
     let applied = list_applied_patches(&compile_options()).join(" ");
