@@ -16,7 +16,7 @@ ARG BUSYBOX_COMMANDS="awk base64 cat chmod chown clear cp cut date dd df diff di
     ping printf ps pwd rm rmdir sed sh sleep sort stat sync tail tar tee test time timeout top touch tr true tty uname \
     uniq vi watch wc wget which whoami xargs"
 RUN apt-get update \
- && apt-get install --yes --no-install-recommends busybox ca-certificates \
+ && apt-get install --yes --no-install-recommends busybox ca-certificates tzdata \
  && rm -rf /var/lib/apt/lists/* \
  && for name in $BUSYBOX_COMMANDS; do [ -e "/usr/bin/$name" ] || ln -s /bin/busybox "/usr/bin/$name"; done \
  && useradd --uid 1000 --home-dir /tmp --shell /bin/sh quorlite \

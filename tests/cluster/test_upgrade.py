@@ -23,13 +23,14 @@ import json
 import pathlib
 import random
 import shutil
+import signal
 import subprocess
 import tarfile
 import threading
 
 import pytest
 
-from harness import full_text
+from harness import changed_rules, full_text
 from harness.application_schema import define_all_tables
 from harness.binaries import TARGET
 from harness.cluster import ROOT, Cluster, Node, free_ports, output, wait_for
@@ -49,7 +50,7 @@ pytestmark = pytest.mark.upgrade
 
 BASELINE_FILE = pathlib.Path(__file__).resolve().with_name("upgrade-baseline")
 OLD_CLUSTER_VERSION = 8
-NEW_CLUSTER_VERSION = 8
+NEW_CLUSTER_VERSION = 9
 RAISES_VERSION = NEW_CLUSTER_VERSION > OLD_CLUSTER_VERSION
 # Whether the two builds are known to store different bytes for the same FTS5 index, as SQLite 3.54 and 3.55 do.
 CHANGES_FTS5_LAYOUT = False
@@ -443,3 +444,50 @@ def test_rolling_upgrade(make_cluster, baseline, quorlited, shell, request):
     for state in (before, during, after):
         check_restore(quorlited, config, state, "--at", state.index)
     print("restored points before, during and after the upgrade")
+
+
+def test_entries_keep_the_results_of_their_version(make_cluster, baseline, quorlited):
+    """The earlier build crashes with unapplied writes for every rule that has changed. The current build applies them,
+    sends them again, and restores both from one log archive."""
+    cluster = make_cluster(1, binary=baseline, flags=changed_rules.FLAGS, env_for_node=lambda _: changed_rules.ENVIRONMENT)
+    (node,) = cluster.nodes
+    key = cluster.directory / "backup.key"
+    output(baseline, "backup", "key", key)
+    config = write_backup_config(cluster.directory / "backup.json", cluster.directory / "storage", key)
+    node.flags += ["-auto-backup", config]
+    cluster.start(TIMEOUT_S)
+    node.execute("PRAGMA user_version = 1")
+    wait_until_archived(cluster)
+    old_backups = list_backups(cluster)
+    node.process.send_signal(signal.SIGSTOP)
+    database_before_writes = shutil.copytree(node.data / "db", cluster.directory / "db")
+    node.process.send_signal(signal.SIGCONT)
+
+    assert changed_rules.send_writes(node) == changed_rules.RESULTS[OLD_CLUSTER_VERSION]
+    wait_until_archived(cluster)
+    old_state = node.content_hash()
+    node.kill()
+    shutil.rmtree(node.data / "db")
+    database_before_writes.rename(node.data / "db")
+
+    node.binary = str(quorlited)
+    cluster.start(TIMEOUT_S)
+    assert node.content_hash()[1] == old_state[1]
+    assert node.status("store.cluster_version") == NEW_CLUSTER_VERSION
+    changed_rules.drop_tables(node)
+    assert changed_rules.send_writes(node) == changed_rules.RESULTS[NEW_CLUSTER_VERSION]
+    verify(cluster)
+    check_not_repaired(node)
+    wait_until_archived(cluster)
+    new_state = node.content_hash()
+    node.kill()
+
+    for manifest in list_backups(cluster) - old_backups:
+        manifest.unlink()
+    # These restores run in another time zone than the cluster's.
+    for index, content_hash in (old_state, new_state):
+        restored = make_cluster(1, flags=changed_rules.FLAGS)
+        output(quorlited, "restore", "--from", config, "--at", index, restored.nodes[0].data)
+        restored.start(TIMEOUT_S)
+        assert restored.nodes[0].content_hash()[1] == content_hash
+    assert restored.nodes[0].query("SELECT time('12:00', 'localtime')") == [["21:00:00"]]

@@ -39,6 +39,9 @@
 //! * The newest key is never evicted, because an empty table would not show that keys have been evicted.
 //! * A clock jump cannot expire all keys, because stored keys age by at most [`AGE_STEP_MAX_US`] each time a new key is
 //!   added.
+//! * On a quiet database, a key therefore outlasts its age limit. From version 9 on, a request with such a key is
+//!   rejected. It may be a new request, which must not be skipped silently, or a retry after a clock jump, which must
+//!   not run twice.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -46,9 +49,12 @@ use memory::{Reservation, Share};
 use prost::Message;
 use protocol::fault;
 use protocol::request::{
-    ClientKey, ForwardKey, IdempotencyKey, KEY_EXPIRED, KEY_REUSED, KeyOrigin, REPLY_NOT_KEPT, WriteReply,
+    ClientKey, ForwardKey, IdempotencyKey, KEY_EXPIRED, KEY_REUSED, KeyOrigin, REPLY_NOT_KEPT, ReplyOutcome, WriteReply,
 };
+use protocol::version::ClusterVersion;
 use sqlite::{DatabaseWriter, Error, StoredKey, StoredReply, StoredWindow, SystemTables, WriteTransaction};
+
+use crate::entry::{Entry, EntryBody};
 
 /// Maximum size of a stored reply. A larger reply is stored [without its results](WriteReply::without_results).
 const STORED_REPLY_BYTES_MAX: usize = 16 * 1024;
@@ -179,16 +185,17 @@ impl IdempotencyKeys {
         self.known
     }
 
-    /// Checks whether the write with `key` at log index `index` should run.
+    /// Checks whether `entry`, which has `key`, should run.
     pub(crate) fn check_key(
         &mut self,
         tables: SystemTables<'_>,
-        index: u64,
+        entry: &Entry,
         key: Option<&IdempotencyKey>,
     ) -> Result<KeyLookup, Error> {
+        let index = entry.position.index;
         match key_origin(key) {
             None => Ok(KeyLookup::New),
-            Some(KeyOrigin::Client(key)) => check_client_key(tables, index, key),
+            Some(KeyOrigin::Client(key)) => check_client_key(tables, entry, key),
             Some(KeyOrigin::Forward(key)) => {
                 fault!(IgnoreForwardKey, return Ok(KeyLookup::New));
                 Ok(self.check_forward_key(index, key))
@@ -412,6 +419,8 @@ const AGE_STEP_MAX_US: i64 = 60 * 1_000_000;
 /// this many replies of minimal size frees enough space for one reply of maximum size.
 const EVICTIONS_PER_WRITE_MAX: usize = STORED_REPLY_BYTES_MAX / REPLY_OVERHEAD_BYTES as usize;
 
+const KEY_EXPIRED_MESSAGE: &str = "the request was not executed, because its idempotency key has expired: an earlier request used the key \
+     longer ago than -idempotency-age-max; if this is a new request, send it with a new key";
 const KEY_REUSED_MESSAGE: &str = "this idempotency key was already used with a different request";
 
 /// Reads the range of stored client keys from the database.
@@ -422,8 +431,9 @@ fn read_known_keys(tables: SystemTables<'_>) -> Result<KnownKeys, Error> {
     Ok(known.unwrap_or_default())
 }
 
-/// Checks whether the write with the client key `key` at log index `index` should run.
-fn check_client_key(tables: SystemTables<'_>, index: u64, key: &ClientKey) -> Result<KeyLookup, Error> {
+/// Checks whether `entry`, which has the client key `key`, should run.
+fn check_client_key(tables: SystemTables<'_>, entry: &Entry, key: &ClientKey) -> Result<KeyLookup, Error> {
+    let index = entry.position.index;
     let Some(stored) = tables.find_key(&key.key)? else {
         return Ok(if may_have_been_evicted(tables, key)? {
             reject_write(index, KEY_TOO_OLD_MESSAGE, KEY_EXPIRED)
@@ -439,6 +449,9 @@ fn check_client_key(tables: SystemTables<'_>, index: u64, key: &ClientKey) -> Re
         Some(Ok(reply)) if reply.attempt_id != key.attempt_id && key.is_single_attempt => {
             reject_write(index, KEY_REUSED_MESSAGE, KEY_REUSED)
         }
+        Some(Ok(reply)) if has_expired(&stored, entry, key) && reports_execution(&reply) => {
+            reject_write(index, KEY_EXPIRED_MESSAGE, KEY_EXPIRED)
+        }
         // The client has seen the results of this attempt's transaction, which is not the transaction that committed.
         Some(Ok(reply)) if reply.attempt_id != key.attempt_id => {
             KeyLookup::Resolved(reply.without_results(OTHER_ATTEMPT_REASON))
@@ -446,6 +459,24 @@ fn check_client_key(tables: SystemTables<'_>, index: u64, key: &ClientKey) -> Re
         Some(Ok(reply)) => KeyLookup::Resolved(reply),
         Some(Err(_)) | None => reject_write(stored.index, REPLY_NOT_STORED_MESSAGE, REPLY_NOT_KEPT),
     })
+}
+
+/// Returns whether `entry` arrives after the age limit of `key`, which is still `stored`. An abort has no timestamp,
+/// and only requests the outcome of the earlier write.
+fn has_expired(stored: &StoredKey, entry: &Entry, key: &ClientKey) -> bool {
+    let EntryBody::Command(command) = &entry.body else {
+        return false;
+    };
+    let age_us = command
+        .clock_us()
+        .map_or(0, |now_us| now_us.saturating_sub(stored.clock_us));
+    command.version >= ClusterVersion::V9.number() && age_us > KeyLimits::of(key).age_max_us
+}
+
+/// Returns whether a client could take `reply` as a confirmation of its request. The keys of other replies may not have
+/// advanced the clock, so their age is unknown.
+fn reports_execution(reply: &WriteReply) -> bool {
+    reply.error.is_none() || reply.outcome() == ReplyOutcome::Summarized
 }
 
 /// The limits that an entry sets for the stored client keys.

@@ -1,8 +1,10 @@
 //! Applies the entries that change the cluster settings, which are stored in the replica's state.
 
-use protocol::entry::{ClusterSettings, SettingsChange};
+use protocol::entry::{ClusterSettings, RaiseVersion, SettingsChange};
 use protocol::history::{RestoreRecord, Timeline};
 use protocol::request::WriteReply;
+use protocol::time_zone::TimeZone;
+use protocol::version::ClusterVersion;
 use sqlite::{Error, ReplicaState, WriteTransaction};
 
 use crate::entry::Entry;
@@ -16,10 +18,37 @@ pub(crate) fn initialize_settings(
     write: &mut WriteTransaction<'_>,
     settings: &ClusterSettings,
 ) -> Result<WriteReply, Error> {
-    if write.state().settings.is_empty() {
-        store_settings(write, settings)
+    if !write.state().settings.is_empty() {
+        return Ok(WriteReply::default());
+    }
+    let settings = ClusterSettings {
+        time_zone: accept_time_zone(write.state(), settings.time_zone.as_ref()),
+        ..settings.clone()
+    };
+    store_settings(write, settings)
+}
+
+/// Stores the settings that the previous cluster version did not have. A new cluster gets them with its other settings.
+pub(crate) fn adopt_leader_settings(
+    write: &mut WriteTransaction<'_>,
+    raise: &RaiseVersion,
+) -> Result<WriteReply, Error> {
+    match ClusterSettings::decode_stored(&write.state().settings) {
+        Some(mut settings) if settings.time_zone.is_none() => {
+            settings.time_zone = accept_time_zone(write.state(), raise.time_zone.as_ref());
+            store_settings(write, settings)
+        }
+        Some(_) | None => Ok(WriteReply::default()),
+    }
+}
+
+/// Returns the time zone to store for an entry that has `proposed` one. A node of 0.3.0 ignores the field, so every node
+/// does under version 8 (invariant D11).
+fn accept_time_zone(state: &ReplicaState, proposed: Option<&TimeZone>) -> Option<TimeZone> {
+    if state.version >= ClusterVersion::V9 {
+        proposed.cloned()
     } else {
-        Ok(WriteReply::default())
+        None
     }
 }
 
@@ -47,19 +76,21 @@ pub(crate) fn change_settings(
     settings.auto_backups_off = change.auto_backups.map_or(settings.auto_backups_off, |on| !on);
     settings.captures_changes = change.captures_changes.unwrap_or(settings.captures_changes);
     settings.pauses_writes = change.pauses_writes.unwrap_or(settings.pauses_writes);
+    settings.time_zone = accept_time_zone(write.state(), change.time_zone.as_ref()).or(settings.time_zone);
     if let Some(start) = &change.begins_timeline {
         lineage::begin_timeline(settings.lineage.get_or_insert_default(), start, entry.position);
     }
     if let (Some(node), Some(lineage)) = (change.repaired_node, &mut settings.lineage) {
         lineage::record_repair(lineage, node, entry.position.index);
     }
-    store_settings(write, &settings)
+    store_settings(write, settings)
 }
 
-fn store_settings(write: &mut WriteTransaction<'_>, settings: &ClusterSettings) -> Result<WriteReply, Error> {
+fn store_settings(write: &mut WriteTransaction<'_>, settings: ClusterSettings) -> Result<WriteReply, Error> {
     let state = write.state_mut();
-    state.settings = encode_settings(settings, &state.settings);
+    state.settings = encode_settings(&settings, &state.settings);
     write.set_foreign_key_enforcement(settings.foreign_keys)?;
+    write.set_time_zone(settings.time_zone);
     Ok(WriteReply::default())
 }
 
@@ -68,6 +99,7 @@ fn store_settings(write: &mut WriteTransaction<'_>, settings: &ClusterSettings) 
 pub(crate) fn record_restore(state: &mut ReplicaState, entry: &Entry, restore: &RestoreRecord) {
     let mut settings = ClusterSettings::decode_stored(&state.settings).unwrap_or_default();
     settings.foreign_keys = restore.foreign_keys.unwrap_or(settings.foreign_keys);
+    settings.time_zone = accept_time_zone(state, restore.time_zone.as_ref()).or(settings.time_zone);
     let timeline = Timeline {
         started_us: state.clock_us,
         ..restore.timeline

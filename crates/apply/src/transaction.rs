@@ -121,8 +121,7 @@ impl<'a> ApplyTransaction<'a> {
 
     /// Checks whether `entry`, which has the idempotency key `key`, should run.
     pub(crate) fn lookup_key(&mut self, entry: &Entry, key: Option<&IdempotencyKey>) -> Result<KeyLookup, Error> {
-        self.keys
-            .check_key(self.write.system_tables(), entry.position.index, key)
+        self.keys.check_key(self.write.system_tables(), entry, key)
     }
 
     fn store_key(&mut self, entry: &Entry, key: Option<&IdempotencyKey>, reply: &WriteReply) -> Result<(), Error> {

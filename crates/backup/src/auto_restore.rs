@@ -332,7 +332,12 @@ impl Restore {
             None => warn!("{CHANGES_UNKNOWN_WARNING}"),
         }
         let started = Instant::now();
-        let bytes = load_through_log(fetched.file.try_clone().map_err(read_error)?, fetched.record, node).await?;
+        let bytes = load_through_log(
+            fetched.file.try_clone().map_err(read_error)?,
+            fetched.record.clone(),
+            node,
+        )
+        .await?;
         let (target, took) = (&fetched.target, duration::format_duration(started.elapsed()));
         info!(source = target, bytes, took, "restored backup");
         let event = Event::info(EventKind::Restore, "a backup was restored");
@@ -475,7 +480,7 @@ async fn build_database(
                 file: open(path)?,
                 record: RestoreRecord {
                     timeline,
-                    foreign_keys: None,
+                    ..RestoreRecord::default()
                 },
                 target: config.file.clone(),
                 settings: Settings::default(),
@@ -654,6 +659,7 @@ async fn load_through_log(mut file: File, record: RestoreRecord, node: &Node) ->
         execution_time_max: None,
         restore: Some(Box::new(record)),
         undo: None,
+        counters: None,
         author: None,
         ignores_pause: false,
     };

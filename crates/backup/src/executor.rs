@@ -258,7 +258,11 @@ impl<'r> Reader<'r> {
             source: Some(Point { index, ..plan.last }.into()),
             ..Timeline::default()
         };
-        let foreign_keys = settings.as_ref().map(|settings| settings.foreign_keys);
+        let record = RestoreRecord {
+            timeline,
+            foreign_keys: settings.as_ref().map(|settings| settings.foreign_keys),
+            time_zone: settings.as_ref().and_then(|settings| settings.time_zone.clone()),
+        };
         let index = if plan.writer.is_none() { 0 } else { index };
         Ok(Restored {
             point: RestorePoint {
@@ -268,7 +272,7 @@ impl<'r> Reader<'r> {
             },
             backup: self.catalog.format_name(&plan.backup),
             settings,
-            record: RestoreRecord { timeline, foreign_keys },
+            record,
             matched_hashes: database.replay.as_ref().map_or(0, ArchiveReplay::matched_hashes),
             warnings: Vec::new(),
             database,

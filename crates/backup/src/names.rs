@@ -490,7 +490,11 @@ pub(crate) fn identify_release() -> u32 {
 pub(crate) fn identify_content(revision: &Revision) -> u64 {
     let extensions = revision.extensions.join(" ");
     let changes = if revision.captures_changes { " +changes" } else { "" };
-    Digest::of(format!("{} {} {extensions}{changes}", revision.id, revision.foreign_keys).as_bytes()).to_id()
+    let zone = revision
+        .time_zone
+        .as_ref()
+        .map_or(String::new(), |zone| format!(" {}", zone.name));
+    Digest::of(format!("{} {} {extensions}{changes}{zone}", revision.id, revision.foreign_keys).as_bytes()).to_id()
 }
 
 /// Returns the path of the object `name` in a directory of the repository for the backup name `configured`.

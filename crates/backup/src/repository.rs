@@ -14,6 +14,7 @@ use flate2::write::GzEncoder;
 use futures_util::stream::BoxStream;
 use futures_util::{Stream, StreamExt, TryStreamExt, future};
 use parking_lot::Mutex;
+use protocol::time_zone::TimeZone;
 use serde::{Deserialize, Serialize};
 use store::history::Point;
 use store::node::archive::{ArchiveSegment, release_versions};
@@ -58,6 +59,8 @@ pub struct Settings {
     pub extensions: Vec<String>,
     /// Whether row changes are captured. Older manifests do not record it.
     pub changes: Option<bool>,
+    /// The time zone, with its rules. Backups from before cluster version 9 have none.
+    pub time_zone: Option<TimeZone>,
 }
 
 impl Settings {
@@ -66,6 +69,7 @@ impl Settings {
             foreign_keys: revision.foreign_keys,
             extensions: revision.extensions.clone(),
             changes: Some(revision.captures_changes),
+            time_zone: revision.time_zone.clone(),
         }
     }
 

@@ -1376,6 +1376,7 @@ paths:
                   foreign_keys: { type: boolean }
                   auto_backups: { type: boolean }
                   changes: { type: boolean }
+                  time_zone: { type: string, description: The zone of SQL's `localtime` modifier. Absent while a node runs 0.3.0. }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
@@ -1398,6 +1399,7 @@ paths:
                 foreign_keys: { type: boolean }
                 auto_backups: { type: boolean }
                 changes: { type: boolean }
+                time_zone: { type: string, description: "An IANA name, e.g. `Asia/Tokyo`. This node reads the current rules of the zone." }
                 writes:
                   type: string
                   enum: ["on", paused]
@@ -1417,6 +1419,7 @@ paths:
                   foreign_keys: { type: boolean }
                   auto_backups: { type: boolean }
                   changes: { type: boolean }
+                  time_zone: { type: string }
                   writes: { type: string, enum: ["on", paused] }
                   index: { type: integer }
                   message: { type: string }

@@ -11,6 +11,7 @@ use prost::encoding::{self, DecodeContext};
 use crate::Position;
 use crate::history::{Lineage, RestoreRecord, TimelineStart};
 use crate::request::{IdempotencyKey, RequestKind, RowidState, SessionCounters, Statement, WriteRequest};
+use crate::time_zone::TimeZone;
 use crate::version::{ClusterVersion, UnsupportedVersion};
 
 /// A replicated command: the content of a log entry.
@@ -183,7 +184,7 @@ impl Command {
 
     /// Returns the time at which the command was proposed, in microseconds since the Unix epoch. Returns `None` for
     /// commands that carry no timestamp, i.e. all except writes, loads, transaction commits and changes of
-    /// `foreign_keys`.
+    /// `foreign_keys` or `time_zone`.
     pub fn clock_us(&self) -> Option<i64> {
         match &self.action {
             Some(CommandAction::Write(write)) => Some(write.clock_us),
@@ -279,8 +280,12 @@ pub enum CommandAction {
 }
 
 /// The first command of a new [`ClusterVersion`]. It has no timestamp, and does not count as a write.
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
-pub struct RaiseVersion {}
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct RaiseVersion {
+    /// The leader's time zone, which becomes the cluster's if the stored settings have none.
+    #[prost(message, optional, tag = "1")]
+    pub time_zone: Option<TimeZone>,
+}
 
 /// The COMMIT of an interactive transaction. The client has already run the statements, over several requests, in a
 /// fork (a private copy-on-write view of the database) on one node.
@@ -553,6 +558,10 @@ pub struct LoadEntry {
     /// Set if the data is the script of an undo.
     #[prost(message, optional, tag = "8")]
     pub undo: Option<UndoRecord>,
+    /// The counters of the client's session, with which a script begins. Without a session, they are zero. Version 8
+    /// ignores this field, and uses the counters of the previous write.
+    #[prost(message, optional, tag = "9")]
+    pub counters: Option<SessionCounters>,
 }
 
 /// Identifies a [`LoadFormat::Tables`] script as the undo of earlier entries.
@@ -611,13 +620,16 @@ pub struct SettingsChange {
     /// The identity of a node whose repair to add to [`ClusterSettings::lineage`].
     #[prost(fixed64, optional, tag = "7")]
     pub repaired_node: Option<u64>,
-    /// When a change of `foreign_keys` was proposed, in microseconds since the Unix epoch, and otherwise 0. A restore
-    /// installs that setting, so a restore to a time has to order the change among the writes.
+    /// When a change of `foreign_keys` or `time_zone` was proposed, in microseconds since the Unix epoch, and otherwise
+    /// 0. A restore installs those settings, so a restore to a time has to order the change among the writes.
     #[prost(sint64, tag = "8")]
     pub clock_us: i64,
     /// See [`ClusterSettings::pauses_writes`].
     #[prost(bool, optional, tag = "20")]
     pub pauses_writes: Option<bool>,
+    /// See [`ClusterSettings::time_zone`].
+    #[prost(message, optional, tag = "21")]
+    pub time_zone: Option<TimeZone>,
 }
 
 /// A set of SQLite extensions. The wrapper lets [`SettingsChange`] distinguish an empty set from an unchanged setting.
@@ -669,6 +681,9 @@ pub struct ClusterSettings {
     /// while writes are on.
     #[prost(bool, tag = "20")]
     pub pauses_writes: bool,
+    /// The time zone of all writes and reads. Version 8 never stores one, and its writes use UTC.
+    #[prost(message, optional, tag = "21")]
+    pub time_zone: Option<TimeZone>,
 }
 
 /// The tag of [`ClusterSettings::pauses_writes`].

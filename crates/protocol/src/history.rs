@@ -2,6 +2,8 @@
 
 use prost::Message;
 
+use crate::time_zone::TimeZone;
+
 /// A state of the database: the log index on one timeline.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Message)]
 pub struct Point {
@@ -137,7 +139,7 @@ pub struct TimelineStart {
 }
 
 /// What a restore from a backup repository installs in the same log entry as the data.
-#[derive(Clone, Copy, PartialEq, Eq, Message)]
+#[derive(Clone, PartialEq, Eq, Message)]
 pub struct RestoreRecord {
     /// The timeline that the restore begins. The restore provides the origin, the history, the parent and the source.
     #[prost(message, required, tag = "1")]
@@ -145,4 +147,7 @@ pub struct RestoreRecord {
     /// Whether the restored database enforces foreign keys, or `None` if the backup does not record that.
     #[prost(bool, optional, tag = "2")]
     pub foreign_keys: Option<bool>,
+    /// The time zone of the restored database, or `None` if the backup does not record one.
+    #[prost(message, optional, tag = "3")]
+    pub time_zone: Option<TimeZone>,
 }

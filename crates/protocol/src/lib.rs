@@ -15,6 +15,7 @@ pub mod error;
 pub mod history;
 pub mod request;
 pub mod rows;
+pub mod time_zone;
 pub mod version;
 
 use std::fmt;

@@ -1,7 +1,7 @@
 //! The cluster version selects the rules by which log entries are applied (invariant D11).
 //!
 //! Every node must apply an entry in the same way, also during a rolling upgrade, and years later in a restore. A
-//! release therefore keeps the rules of the previous release, and each command names the rules that apply to it. For
+//! release therefore keeps the rules of all earlier versions, and each command names the rules that apply to it. For
 //! example, a node that supports version 9 proposes and applies commands of version 8 for as long as another member
 //! runs 0.3.0. Once every member supports version 9, the leader proposes [`RaiseVersion`](crate::entry::RaiseVersion),
 //! and stamps all later commands with that version. The version is stored in the database, and never decreases.

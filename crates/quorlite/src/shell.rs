@@ -21,6 +21,7 @@ mod session;
 mod sqlite3_commands;
 mod statement;
 mod transaction;
+mod transaction_route;
 mod transaction_state;
 mod transfer;
 

@@ -368,6 +368,7 @@ fn build_store_config(
         replica: parsed.duration("raft-reap-read-only-node-timeout"),
     };
     config.voter = !parsed.bool("raft-non-voter");
+    config.time_zone = store::time_zone::read_system_zone();
     config.foreign_keys = parsed.bool("fk");
     config.has_foreign_keys_flag = parsed.explicit_value("fk").is_some();
     config.extensions = parse_built_in_extensions(parsed)?;

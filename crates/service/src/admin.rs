@@ -267,7 +267,8 @@ fn format_settings_change(change: &SettingsChange) -> String {
         let names: Vec<&str> = set.extensions.iter().map(|extension| extension.name.as_str()).collect();
         format!("extensions={}", names.join(","))
     });
-    let changes: Vec<String> = boolean_settings.chain(extensions).collect();
+    let time_zone = change.time_zone.as_ref().map(|zone| format!("time_zone={}", zone.name));
+    let changes: Vec<String> = boolean_settings.chain(extensions).chain(time_zone).collect();
     changes.join(" ")
 }
 

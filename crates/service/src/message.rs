@@ -251,6 +251,9 @@ pub struct FinishLoadRequest {
     /// Set if the data is the script of an undo.
     #[prost(message, optional, tag = "9")]
     pub undo: Option<UndoRecord>,
+    /// See [`entry::LoadEntry::counters`].
+    #[prost(message, optional, tag = "10")]
+    pub counters: Option<protocol::request::SessionCounters>,
 }
 
 /// A request to remove a node from the cluster; see [`OperationMessage::Remove`].
@@ -326,6 +329,7 @@ impl From<&FinishLoadRequest> for LoadRequest {
             execution_time_max: (load.db_timeout_us > 0).then(|| Duration::from_micros(load.db_timeout_us)),
             restore: load.restore.clone(),
             undo: load.undo.clone(),
+            counters: load.counters,
             author: None,
             ignores_pause: false,
         }

@@ -434,11 +434,11 @@ impl<'r> Session<'r> {
                 _ => {}
             }
         }
-        let Some(context) = &mut self.state.context else { return };
-        let last = reply.and_then(|reply| reply.outcomes.last());
-        let counters = last.and_then(|last| last.counters).or_else(|| summary?.counters);
-        context.counters = counters.unwrap_or(context.counters);
-        if let Some(last) = last {
+        let (Some(reply), Some(_)) = (reply, self.state.context) else {
+            return;
+        };
+        self.state.record_counters(reply);
+        if let Some(last) = reply.outcomes.last() {
             self.state.has_temp_table = last.has_temp_table && self.state.transaction.is_some();
         }
     }

@@ -23,7 +23,7 @@ use flate2::write::GzEncoder;
 use memory::{Reservation, Share};
 use protocol::entry;
 use protocol::history::RestoreRecord;
-use protocol::request::{IdempotencyKey, WriteReply};
+use protocol::request::{IdempotencyKey, SessionCounters, WriteReply};
 use sqlite::{JournalMode, QueryCancelToken};
 use store::error::error_chain;
 use store::events::{Event, EventKind};
@@ -472,6 +472,7 @@ impl Service {
             restore: None,
             target: String::new(),
             undo: None,
+            counters: None,
             is_table_script: false,
         })
     }
@@ -539,6 +540,8 @@ pub struct LoadUpload {
     pub target: String,
     /// Set if the data is the script of an undo.
     pub undo: Option<entry::UndoRecord>,
+    /// See [`entry::LoadEntry::counters`].
+    pub counters: Option<SessionCounters>,
     /// See [`entry::LoadChunk::is_table_script`].
     pub is_table_script: bool,
 }
@@ -608,6 +611,7 @@ impl LoadUpload {
             restore: self.restore,
             target: self.target,
             undo: self.undo.clone(),
+            counters: self.counters,
         };
         let caller = Caller { timeout, ..self.caller };
         let served = self.service.authorize_and_run(&caller, request).await?;

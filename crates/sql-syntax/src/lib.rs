@@ -21,6 +21,6 @@ pub use crate::normalize::{TRUNCATION_MARK, normalize};
 pub use crate::pragma_table::{NO_OP_SQL, PRAGMAS, PragmaClass, SessionAction, is_off};
 pub use crate::split::{SplitState, is_complete, split_statements};
 pub use crate::token::{
-    Token, TokenKind, Tokens, begins_with, contains_word, is_letter, is_one_of, lex, parameter_names, scan_token,
-    tokenize, unquoted,
+    Token, TokenKind, Tokens, begins_with, contains_word, find_inserted_or_deleted_table, is_letter, is_one_of, lex,
+    parameter_names, scan_token, tokenize, unescape_name, unquoted,
 };

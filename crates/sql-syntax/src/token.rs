@@ -241,6 +241,29 @@ pub fn unquoted(word: &str) -> &str {
     word.trim_matches(['"', '\'', '`', '[', ']'])
 }
 
+/// Returns the table of a statement that begins with `INSERT INTO` or `DELETE FROM`, as dumps write them. Returns `None`
+/// for any other statement, and if the name of the table is qualified.
+pub fn find_inserted_or_deleted_table(statement: &str) -> Option<String> {
+    let mut words = tokenize(statement);
+    let is_write = words.accept_keyword("INSERT") && words.accept_keyword("INTO")
+        || words.accept_keyword("DELETE") && words.accept_keyword("FROM");
+    let name = words.next()?;
+    if !is_write || words.accept(".") {
+        return None;
+    }
+    Some(unescape_name(name))
+}
+
+/// Returns the name that the token `word` represents. Unlike [`unquoted`], this resolves doubled quotes.
+pub fn unescape_name(word: &str) -> String {
+    for quote in ["\"", "'", "`"] {
+        if let Some(name) = word.strip_prefix(quote).and_then(|rest| rest.strip_suffix(quote)) {
+            return name.replace(&quote.repeat(2), quote);
+        }
+    }
+    unquoted(word).to_owned()
+}
+
 /// Returns the name of each parameter of `statement`, in the order of SQLite's parameter numbers. A name includes its
 /// prefix. A parameter without a name, such as `?` or the first two parameters of `SELECT ?3`, has an empty name.
 ///

@@ -10,6 +10,7 @@ use std::time::Instant;
 
 use rusqlite::{Connection, OpenFlags};
 
+use crate::connection::time_zone::SharedTimeZone;
 use crate::error::Error;
 use crate::ffi::vfs::{self, ClockGuard, VfsClock};
 
@@ -34,12 +35,14 @@ pub fn next_timestamp(last_us: i64, clock_us: i64) -> i64 {
 }
 
 /// Opens an empty in-memory database that uses Quorlite's VFS for its clock, but none of Quorlite's authorizers,
-/// functions or limits.
+/// functions or limits. Its time zone is UTC.
 pub fn open_plain_database() -> Result<Connection, Error> {
     let memory = Path::new(":memory:");
     let vfs = vfs::ensure_registered(memory, VfsClock::Entry)?;
-    Connection::open_with_flags_and_vfs(memory, OpenFlags::default(), vfs.as_c_str())
-        .map_err(Error::sqlite("open an in-memory database"))
+    let connection = Connection::open_with_flags_and_vfs(memory, OpenFlags::default(), vfs.as_c_str())
+        .map_err(Error::sqlite("open an in-memory database"))?;
+    SharedTimeZone::default().install(&connection)?;
+    Ok(connection)
 }
 
 /// Runs `work` with this thread's SQLite clock set to `clock_us` (microseconds since the Unix epoch).

@@ -12,6 +12,7 @@ pub(crate) mod fork_vfs;
 pub(crate) mod functions;
 pub(crate) mod head;
 pub(crate) mod hooks;
+pub(crate) mod integer_hook;
 pub(crate) mod knn_module;
 pub(crate) mod library_functions;
 #[cfg(target_os = "linux")]

@@ -39,6 +39,7 @@ use parking_lot::Mutex;
 use protocol::entry::SchemaPolicy;
 use protocol::request::{RequestKind, SessionCounters, Statement, StatementDescription};
 use protocol::rows::CellRef;
+use protocol::version::ClusterVersion;
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags, ffi};
 use sql_syntax::Setting;
@@ -46,6 +47,7 @@ use sql_syntax::Setting;
 use crate::clock::MonotonicClock;
 use crate::connection::open;
 use crate::connection::open::{DatabaseOptions, READER_BUSY_TIMEOUT};
+use crate::connection::time_zone::SharedTimeZone;
 use crate::error::Error;
 use crate::ffi::fork_snapshot::{ForkSnapshot, Protection, SELECT_PAGE};
 use crate::ffi::head::{Head, PendingPages};
@@ -71,6 +73,7 @@ use crate::write::engine::context::WriterContext;
 use crate::write::engine::properties::StatementFlags;
 use crate::write::engine::settings::EnabledSettings;
 use crate::write::interactive::run::{ForkStatementResult, TimedStatement, TransactionRun};
+use crate::write::rules::apply_rules;
 use crate::write::schema_guard::SchemaGuard;
 use crate::write::statement::results::RowSpool;
 use crate::write::statement::validation::deferred_violation_error;
@@ -210,7 +213,7 @@ impl ForkPool {
         if options.starts_at_head {
             *snapshot.protection.lock() = Protection::Indefinite;
         }
-        let begin_result = connection.begin_transaction(&snapshot, schema_version, options);
+        let begin_result = connection.begin_transaction(&snapshot, schema_version, options, &self.database.time_zone);
         begin_result.map_err(accounting::busy_if_out_of_memory)?;
         // `begin_transaction` succeeds even if a virtual table runs out of memory while connecting, so check separately
         // whether the memory limit was hit.
@@ -414,12 +417,25 @@ impl ForkConnection {
         snapshot: &Arc<ForkSnapshot>,
         schema_version: [u8; 4],
         options: &ForkOptions,
+        read_time_zone: &SharedTimeZone,
     ) -> Result<(), Error> {
         let connection = self.cached_connection.connection();
         fork_vfs::attach_snapshot(connection, Some(Arc::clone(snapshot)));
         let engine = self.engine();
         engine.apply_settings(EnabledSettings::default().with(Setting::ForeignKeys, options.foreign_keys))?;
         engine.run_internal("BEGIN")?;
+        // A read-only transaction is never replayed, so it has the same rules as any other read.
+        let version = if options.is_read_only {
+            ClusterVersion::NEWEST
+        } else {
+            snapshot.version
+        };
+        let time_zone = if version >= ClusterVersion::V9 {
+            read_time_zone.get()
+        } else {
+            None
+        };
+        apply_rules(engine, version, time_zone.as_ref())?;
         if self.schema_version != Some(schema_version) {
             reload_schema(engine, StatementFlags::SCHEMA)?;
         }
@@ -510,7 +526,7 @@ fn take_snapshot(
         .map_err(convert_error)?;
     // The version was valid when the writer opened the database.
     let invalid_state = || SqlError::with_code(ffi::SQLITE_CORRUPT, "sqlite_quorlite is malformed");
-    version.ok_or_else(invalid_state).map_err(convert_error)?;
+    let version = version.ok_or_else(invalid_state).map_err(convert_error)?;
     let mut page_bytes = 0;
     let mut declared_bytes = None;
     let mut schema_version = [0; 4];
@@ -537,6 +553,7 @@ fn take_snapshot(
         interrupt,
         applied_index: applied,
         content_id: last_commit.map_or(content_id, |commit| commit.content_id),
+        version,
         page_bytes,
         page_count: last_commit.map_or(page_count, |commit| commit.page_count().into()),
         pending,

@@ -53,6 +53,7 @@ pub use crate::clock::MonotonicClock;
 pub use crate::connection::extensions::{Extensions, LocalExtension};
 pub use crate::connection::open::DatabaseOptions;
 pub use crate::connection::patches::{MissingPatches, check_patches};
+pub use crate::connection::time_zone::SharedTimeZone;
 pub use crate::durability::Wal;
 pub use crate::durability::checkpoint::Checkpointer;
 pub use crate::durability::checksums::{RebuildReason, remove_checksums};

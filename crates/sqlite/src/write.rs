@@ -31,6 +31,7 @@ pub mod inspection;
 pub(crate) mod interactive;
 pub mod maintenance;
 pub(crate) mod request;
+pub(crate) mod rules;
 pub(crate) mod schema_guard;
 pub(crate) mod script;
 pub(crate) mod statement;

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use protocol::entry::ClusterSettings;
+use protocol::time_zone::TimeZone;
 use protocol::version::ClusterVersion;
 use sqlite::Extensions;
 use tracing::warn;
@@ -116,6 +117,8 @@ pub struct Config {
     pub sqlite_version: String,
     /// The newest cluster version that this node reports to support. Tests raise it to simulate the next release.
     pub cluster_version_max: ClusterVersion,
+    /// This node's own time zone, which it proposes if the cluster has none.
+    pub time_zone: TimeZone,
 }
 
 impl Config {
@@ -169,6 +172,7 @@ impl Config {
             log: raft_log::LogOptions::default(),
             sqlite_version: sqlite::version().to_owned(),
             cluster_version_max: ClusterVersion::NEWEST,
+            time_zone: TimeZone::utc(),
         }
     }
 
@@ -235,6 +239,7 @@ impl FlagSettings {
                 lineage: None,
                 last_load_index: 0,
                 pauses_writes: false,
+                time_zone: Some(config.time_zone.clone()),
             },
             has_foreign_keys_flag: config.has_foreign_keys_flag,
         }

@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use protocol::version::ClusterVersion;
 use sqlite::{
     DatabaseOptions, Extensions, FileRemover, ForkPool, Generation, GenerationStore, MonotonicClock, PageChecksums,
-    PendingGeneration, ReaderPool, ReaderPoolOptions,
+    PendingGeneration, ReaderPool, ReaderPoolOptions, SharedTimeZone,
 };
 use tracing::warn;
 
@@ -100,6 +100,7 @@ impl Databases {
             read_disk_budget: Some(budget.clone()),
             // Another member may run the previous release, so only a log entry may raise the version.
             initial_version: Some(ClusterVersion::OLDEST),
+            time_zone: SharedTimeZone::new(config.time_zone.clone()),
             ..DatabaseOptions::default()
         };
         let readers_options = ReaderPoolOptions {

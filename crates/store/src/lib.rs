@@ -36,6 +36,7 @@ mod state;
 pub mod supervisor;
 #[cfg(test)]
 mod tests;
+pub mod time_zone;
 
 pub use crate::database::spill::SpillFile;
 pub use crate::error::Error;

@@ -43,6 +43,7 @@ impl ArchiveReplay {
     ) -> Result<u64, Error> {
         let config = Config {
             extensions,
+            time_zone: crate::time_zone::read_system_zone(),
             ..Config::new(dir.to_owned(), RESTORED_NAME.to_owned(), RESTORED_ADDRESS.to_owned())
         };
         let node = Node::open(config, environment).await?;

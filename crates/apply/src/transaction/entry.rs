@@ -95,7 +95,8 @@ pub(super) fn apply_entry(
             WriteReply::default()
         }
         EntryBody::Command(command) => match &command.action {
-            None | Some(CommandAction::RaiseVersion(_) | CommandAction::Verify(_)) => WriteReply::default(),
+            None | Some(CommandAction::Verify(_)) => WriteReply::default(),
+            Some(CommandAction::RaiseVersion(raise)) => settings::adopt_leader_settings(write, raise)?,
             Some(CommandAction::Write(request)) => {
                 return apply_write(transaction, entry, request, savepoint_policy, retry_state);
             }

@@ -183,7 +183,9 @@ fn run_script<'a>(
     let script = &mut file.take(load.bytes);
     let outcome = match load.form() {
         LoadFormat::Tables => transaction.write.run_restore_script(script, load.clock_us, load.seed)?,
-        _ => transaction.write.run_script(script, load.clock_us, load.seed)?,
+        _ => transaction
+            .write
+            .run_script(script, load.clock_us, load.seed, load.counters.unwrap_or_default())?,
     };
     let executed = match outcome {
         ScriptOutcome::Done(executed) => executed,

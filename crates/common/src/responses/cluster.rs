@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 /// The cluster settings that a user can change.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct CurrentSettings {
     /// Whether foreign keys are enforced.
     pub foreign_keys: bool,
@@ -11,6 +11,9 @@ pub struct CurrentSettings {
     pub auto_backups: bool,
     /// Whether row changes are captured.
     pub changes: bool,
+    /// The name of the time zone, or `None` before cluster version 9.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<String>,
     /// Whether writes are paused.
     pub writes: WriteMode,
 }

@@ -3,6 +3,8 @@
 use common::responses::cluster::{CurrentSettings, WriteMode};
 use hyper::{Method, StatusCode};
 use protocol::entry::SettingsChange;
+use protocol::time_zone::TimeZone;
+use protocol::version::ClusterVersion;
 use serde::Deserialize;
 use serde_json::json;
 use service::{Permission, Service};
@@ -26,6 +28,9 @@ const FOREIGN_KEYS_NOTICE: &str = "the setting takes effect on every node for al
 const AUTO_BACKUPS_NOTICE: &str = "the setting takes effect on the leader from the next backup interval";
 const CHANGES_NOTICE: &str = "the setting takes effect on every node for all writes after the returned log index; using -cdc-config or \
      /db/changes enables change capture automatically";
+const TIME_ZONE_NOTICE: &str =
+    "'localtime' uses this zone on every node after the returned log index; stored times do not change";
+const TIME_ZONE_UNSUPPORTED_MESSAGE: &str = "time_zone cannot be set until every node runs Quorlite 0.4.0 or later";
 const PAUSED_NOTICE: &str = "every voter has applied all writes, and has purged them from its log";
 const RESUMED_NOTICE: &str = "the cluster accepts writes";
 
@@ -36,6 +41,7 @@ struct SettingsBody {
     foreign_keys: Option<bool>,
     auto_backups: Option<bool>,
     changes: Option<bool>,
+    time_zone: Option<String>,
     writes: Option<WriteMode>,
 }
 
@@ -53,6 +59,7 @@ async fn handle_settings(request: &mut ApiRequest, service: &Service) -> Handler
         foreign_keys: settings.foreign_keys,
         auto_backups: !settings.auto_backups_off,
         changes: settings.captures_changes,
+        time_zone: settings.time_zone.as_ref().map(|zone| zone.name.clone()),
         writes: if settings.pauses_writes {
             WriteMode::Paused
         } else {
@@ -65,27 +72,30 @@ async fn change_settings(request: &mut ApiRequest, service: &Service) -> Handler
     let body = request.read_short_body().await?;
     let requested: SettingsBody =
         serde_json::from_slice(&body).map_err(|error| invalid_settings_response(&error.to_string()))?;
-    if let Some(mode) = requested.writes {
-        if requested
-            .foreign_keys
-            .or(requested.auto_backups)
-            .or(requested.changes)
-            .is_some()
-        {
+    let notices = [
+        requested.foreign_keys.map(|_| FOREIGN_KEYS_NOTICE),
+        requested.auto_backups.map(|_| AUTO_BACKUPS_NOTICE),
+        requested.changes.map(|_| CHANGES_NOTICE),
+        requested.time_zone.as_ref().map(|_| TIME_ZONE_NOTICE),
+    ];
+    let notice = match (notices.into_iter().flatten().next(), requested.writes) {
+        (Some(notice), None) => notice,
+        (None, Some(mode)) => return change_write_mode(request, service, mode).await,
+        (Some(_), Some(_)) => {
             return Err(invalid_settings_response("writes cannot be changed together with another setting").into());
         }
-        return change_write_mode(request, service, mode).await;
-    }
-    let notice = match (requested.foreign_keys, requested.auto_backups, requested.changes) {
-        (Some(_), _, _) => FOREIGN_KEYS_NOTICE,
-        (None, Some(_), _) => AUTO_BACKUPS_NOTICE,
-        (None, None, Some(_)) => CHANGES_NOTICE,
-        (None, None, None) => return Err(invalid_settings_response("no setting specified").into()),
+        (None, None) => return Err(invalid_settings_response("no setting specified").into()),
     };
+    let time_zone = requested
+        .time_zone
+        .map(|name| read_time_zone(service, &name))
+        .transpose()?;
+    let zone_name = time_zone.as_ref().map(|zone| zone.name.clone());
     let change = SettingsChange {
         foreign_keys: requested.foreign_keys,
         auto_backups: requested.auto_backups,
         captures_changes: requested.changes,
+        time_zone,
         ..SettingsChange::default()
     };
     let served = service.change_settings(&request.caller, change).await;
@@ -99,8 +109,20 @@ async fn change_settings(request: &mut ApiRequest, service: &Service) -> Handler
         for (name, value) in settings.into_iter().filter(|(_, value)| value.is_some()) {
             changed[name] = json!(value);
         }
+        if let Some(name) = zone_name {
+            changed["time_zone"] = json!(name);
+        }
         changed
     })
+}
+
+/// Reads the rules of the zone `name` from this node's files.
+fn read_time_zone(service: &Service, name: &str) -> Result<TimeZone, Box<ApiResponse>> {
+    // The version never decreases, so the leader supports the setting if this node's database does.
+    if service.node().cluster_version() < ClusterVersion::V9 {
+        return Err(ApiResponse::failure(StatusCode::CONFLICT, TIME_ZONE_UNSUPPORTED_MESSAGE).into());
+    }
+    store::time_zone::read_named_zone(name).map_err(|error| ApiResponse::failure(StatusCode::BAD_REQUEST, error).into())
 }
 
 async fn change_write_mode(request: &mut ApiRequest, service: &Service, mode: WriteMode) -> HandlerResult {

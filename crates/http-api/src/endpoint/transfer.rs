@@ -222,10 +222,10 @@ fn check_session_allows_import(session: &SessionState, path: &str) -> Result<(),
 
 /// Handles `/db/load`, which imports a SQLite file or SQL dump on every node.
 async fn handle_load(request: &mut ApiRequest, service: &Service) -> HandlerResult {
-    let session = transaction::parse_session(request)?;
+    let mut session = transaction::parse_session(request)?;
     let mut chunks = ChunkReader::new(request);
     let outcome = match check_session_allows_import(&session, "/db/load") {
-        Ok(()) => load_from_body(request, service, &mut chunks, &session.pragmas().concat()).await,
+        Ok(()) => load_from_body(request, service, &mut chunks, &mut session).await,
         Err(rejection) => Err(rejection),
     };
     let response = outcome.unwrap_or_else(|response| *response);
@@ -234,16 +234,19 @@ async fn handle_load(request: &mut ApiRequest, service: &Service) -> HandlerResu
     if !response.status.is_redirection() && response.status != StatusCode::INSUFFICIENT_STORAGE {
         chunks.drain().await;
     }
+    if transaction::has_session(request) {
+        return Ok(transaction::with_session_headers(response, &session));
+    }
     Ok(response)
 }
 
 /// Replicates the request body to all nodes in chunks, and then makes every node load the uploaded data.
-/// `pragmas` contains the statements that apply the session's settings to a SQL dump.
+/// A SQL dump runs with the settings and the counters of `session`, and updates those counters.
 async fn load_from_body(
     request: &ApiRequest,
     service: &Service,
     chunks: &mut ChunkReader,
-    pragmas: &str,
+    session: &mut SessionState,
 ) -> Result<ApiResponse, Box<ApiResponse>> {
     let to_response = |error| Box::new(failure::operation_error(request, "", &error));
     let mut load = service.begin_load(&request.caller).await.map_err(to_response)?;
@@ -266,6 +269,7 @@ async fn load_from_body(
     } else {
         LoadFormat::Sql
     };
+    let pragmas = session.pragmas().concat();
     if form == LoadFormat::Sql && !pragmas.is_empty() {
         // Prepend the session's PRAGMA statements to the first line of the dump, without a line break, so that line
         // numbers in error messages still match the client's file.
@@ -281,10 +285,14 @@ async fn load_from_body(
             load.timings = request.params.has_flag("timings");
             if form == LoadFormat::Sql {
                 load.db_timeout_us = request.params.db_timeout().map_or(0, to_nonzero_micros);
+                load.counters = session.counters();
             }
             let finished = load.finish(form, key, timeout).await;
             Ok(match finished {
-                Ok(served) => make_load_response(request, form, &served.response, served.served_by.as_deref()),
+                Ok(served) => {
+                    session.record_counters(&served.response);
+                    make_load_response(request, form, &served.response, served.served_by.as_deref())
+                }
                 Err(error) => make_load_error_response(request, service, form, &error),
             })
         }

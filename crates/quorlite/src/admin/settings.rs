@@ -14,11 +14,12 @@ use crate::report::{CommonArguments, Received, Report, StatusLine};
 /// Show or change the cluster settings.
 #[derive(clap::Args)]
 #[command(
-    override_usage = "quorlite settings [OPTIONS] [set NAME=on|off | set writes=on|paused]",
+    override_usage = "quorlite settings [OPTIONS] [set NAME=on|off | set time_zone=ZONE | set writes=on|paused]",
     after_help = "Settings:
   foreign_keys  enforce foreign keys on all nodes
   auto_backups  take automatic backups
   changes       capture row changes (docs/guides/change-data-capture.md)
+  time_zone     the zone of 'localtime', e.g. Asia/Tokyo (docs/guides/types.md)
   writes        accept writes, or pause them (docs/operations/upgrades.md)"
 )]
 pub struct SettingsArguments {
@@ -30,9 +31,10 @@ pub struct SettingsArguments {
     common: CommonArguments,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 enum SettingChange {
     Switch { name: &'static str, is_on: bool },
+    TimeZone(String),
     Writes(WriteMode),
 }
 
@@ -44,9 +46,10 @@ const FOREIGN_KEY_CHECK_QUERY: &str = r#"["SELECT \"table\", count(*) FROM pragm
 
 /// Runs `quorlite settings`, which shows the settings of a running cluster or changes one.
 pub fn run_settings_command(arguments: &SettingsArguments) -> anyhow::Result<ExitCode> {
-    arguments.common.run(|client| match arguments.change {
-        Some(SettingChange::Switch { name, is_on }) => change_setting(client, (name, is_on)),
-        Some(SettingChange::Writes(mode)) => change_write_mode(client, mode),
+    arguments.common.run(|client| match &arguments.change {
+        Some(SettingChange::Switch { name, is_on }) => change_setting(client, (name, *is_on)),
+        Some(SettingChange::TimeZone(name)) => change_time_zone(client, name),
+        Some(SettingChange::Writes(mode)) => change_write_mode(client, *mode),
         None => show_settings(client),
     })
 }
@@ -61,12 +64,13 @@ fn show_settings(client: &ApiClient) -> anyhow::Result<Report> {
         WriteMode::On => "on",
         WriteMode::Paused => "paused",
     };
-    let lines = vec![
+    let mut lines = vec![
         format!("foreign_keys={}", format_on_off(current.foreign_keys)),
         format!("auto_backups={}", format_on_off(current.auto_backups)),
         format!("changes={}", format_on_off(current.changes)),
-        format!("writes={writes}"),
     ];
+    lines.extend(current.time_zone.as_ref().map(|name| format!("time_zone={name}")));
+    lines.push(format!("writes={writes}"));
     Ok(Report::from_lines(current.json, lines))
 }
 
@@ -97,6 +101,18 @@ fn change_write_mode(client: &ApiClient, mode: WriteMode) -> anyhow::Result<Repo
     Ok(Report::new(json!({"writes": mode}), line.to_owned()))
 }
 
+fn change_time_zone(client: &ApiClient, name: &str) -> anyhow::Result<Report> {
+    let change = json!({ "time_zone": name });
+    client.fetch(&OutgoingRequest::post(
+        "quorlite/settings",
+        Upload::json(change.to_string()),
+    ))?;
+    Ok(Report::new(
+        change,
+        format!("time_zone={name} is now in effect; stored times have not changed"),
+    ))
+}
+
 fn change_setting(client: &ApiClient, (name, on): (&str, bool)) -> anyhow::Result<Report> {
     let change = json!({ name: on });
     client.fetch(&OutgoingRequest::post(
@@ -116,16 +132,17 @@ fn change_setting(client: &ApiClient, (name, on): (&str, bool)) -> anyhow::Resul
     Ok(report)
 }
 
-/// Parses `NAME=on`, `NAME=off` or `writes=paused`.
+/// Parses `NAME=on`, `NAME=off`, `time_zone=ZONE` or `writes=paused`.
 fn parse_setting(assignment: &str) -> Result<SettingChange, &'static str> {
     let (name, value) = assignment.split_once('=').unwrap_or_default();
     match (SETTING_NAMES.into_iter().find(|known| *known == name), value) {
         (Some(name), "on" | "true" | "1") => Ok(SettingChange::Switch { name, is_on: true }),
         (Some(name), "off" | "false" | "0") => Ok(SettingChange::Switch { name, is_on: false }),
+        (None, zone) if name == "time_zone" => Ok(SettingChange::TimeZone(zone.to_owned())),
         (None, "on") if name == "writes" => Ok(SettingChange::Writes(WriteMode::On)),
         (None, "paused") if name == "writes" => Ok(SettingChange::Writes(WriteMode::Paused)),
         _ => Err(
-            "expected foreign_keys, auto_backups or changes, followed by =on or =off; or writes=on or writes=paused",
+            "expected foreign_keys, auto_backups or changes, followed by =on or =off; time_zone=ZONE; or writes=on or writes=paused",
         ),
     }
 }

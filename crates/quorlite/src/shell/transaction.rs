@@ -4,13 +4,13 @@
 //! rules of its own:
 //!
 //! * A script does not react to intermediate results, so the shell buffers a script's transaction and sends it as one
-//!   request at COMMIT. That saves a round trip per statement, and supports `sqlite3` dumps of any size. A transaction
-//!   that uses savepoints, contains a command such as `.print`, or ends with ROLLBACK runs interactively instead.
+//!   request at COMMIT. That saves a round trip per statement, and supports `sqlite3` dumps of any size.
+//!   [`choose_route`] has the exceptions. A command such as `.print` also ends the buffering.
 //! * After a transaction has failed, its remaining statements are rejected. They must not run in autocommit mode.
 //!
 //! ```text
 //!         BEGIN in a script        COMMIT
-//!  Direct ───────────► Buffering ─────────► one atomic request
+//!  Direct ───────────► Buffering ─────────► one atomic request, or a load
 //!    │                     ├─ SAVEPOINT, ROLLBACK: BEGIN and the buffered statements are sent ──► Direct
 //!    │                     └─ error ──┐
 //!    └─ the transaction fails ────────┴──► Failed: nothing runs until COMMIT or ROLLBACK
@@ -18,16 +18,15 @@
 
 use std::time::Duration;
 
-use sql_syntax::{BeginMode, Control, Pragma, SessionAction, Setting, StatementKind};
+use sql_syntax::{Control, Pragma, SessionAction, Setting, StatementKind};
 
-use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload, WRITE_BYTES_MAX};
+use crate::client::{ClientError, OutgoingRequest, RequestTimeout, StatusCode, Upload};
+use crate::shell::query::query_rows;
 use crate::shell::session::{InputSource, Session};
 use crate::shell::statement::{RequestOutcome, StatementBatch, apply_timeout_pragmas, send_batch};
+use crate::shell::transaction_route::{Origin, Route, choose_route};
 use crate::shell::transaction_state::{BufferedTransaction, ScriptSyntax, State};
 use crate::syntax;
-
-#[cfg(test)]
-mod tests;
 
 /// Maximum number of attempts for a COMMIT whose outcome is unknown. Retrying is safe, because the server responds to a
 /// repeated COMMIT with the outcome of the first one.
@@ -37,13 +36,15 @@ const COMMIT_RETRY_DELAY: Duration = Duration::from_millis(300);
 const TRANSACTION_FAILED_MESSAGE: &str =
     "statement not run because the transaction failed and was rolled back; enter ROLLBACK and start again";
 const NESTED_TRANSACTION_MESSAGE: &str = "cannot start a transaction within a transaction";
-const NOT_LOADABLE_MESSAGE: &str = "the transaction was not run: it is too large to run from a script, because it returns rows, creates a TEMP table or \
-     uses an earlier last_insert_rowid(); split it, or run the whole script with `quorlite restore file FILE`, which \
-     discards the results";
+const NOT_LOADABLE_MESSAGE: &str = "the transaction was not run: it is too large to run from a script, because it returns rows or creates a TEMP \
+     table; split it, or run the whole script with `quorlite restore file FILE`, which discards the results";
+const LOAD_NEEDS_UPGRADE_MESSAGE: &str = "the transaction was not run: it must be sent as a load, which would not have this session's \
+     last_insert_rowid() until every node runs Quorlite 0.4.0 or later; finish the upgrade, or run the whole script \
+     with `quorlite restore file FILE`";
+/// Returns a row if the cluster's version predates the loads that carry a session's counters. Fails on rqlite.
+const OUTDATED_CLUSTER_QUERY: &str = "SELECT 1 FROM sqlite_quorlite WHERE format < 9";
 /// A buffered transaction that is larger than this is sent without the normal request timeout.
 const NO_TIMEOUT_THRESHOLD_BYTES: usize = 1_000_000;
-/// A script's transaction on a single line of this size is buffered like any other, because it may need `/db/load`.
-const DUMP_LINE_BYTES_MIN: usize = 128 * 1024;
 
 /// Maximum number of characters of a failed statement to include in the error message.
 const EXCERPT_CHARACTERS_MAX: usize = 100;
@@ -64,8 +65,8 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
         .map(syntax::to_sqlite_syntax)
         .collect();
     let is_typed = session.is_typed();
-    let is_dump = !is_typed && text.len() > DUMP_LINE_BYTES_MIN && is_one_transaction(&statements);
-    if session.transaction.is_autocommit() && !is_dump && can_send_in_one_request(&statements) {
+    let origin = if is_typed { Origin::Terminal } else { Origin::Script };
+    if session.transaction.is_autocommit() && choose_route(&statements, origin) == Route::AsEntered {
         return run_in_one_request(session, text, &statements);
     }
     let syntax = if sql_syntax::is_complete(text) {
@@ -93,38 +94,6 @@ pub fn run(session: &mut Session, text: &str) -> Result<(), ClientError> {
         session.report_unless_fatal(outcome)?;
     }
     Ok(())
-}
-
-/// Returns whether `statements` can be sent in one atomic request. This is the case if they leave no transaction open,
-/// and use no savepoints or special transaction modes.
-fn can_send_in_one_request(statements: &[&str]) -> bool {
-    let mut is_open = false;
-    for statement in statements {
-        match sql_syntax::classify(statement) {
-            StatementKind::Control(Control::Begin(BeginMode::Deferred | BeginMode::Immediate)) => is_open = true,
-            StatementKind::Control(Control::Commit | Control::Rollback) => is_open = false,
-            StatementKind::Control(_) => return false,
-            _ if syntax::looks_like_begin(statement) => return false,
-            _ => {}
-        }
-    }
-    !is_open
-}
-
-/// Returns whether `statements` are a single transaction, apart from session settings such as `PRAGMA foreign_keys`.
-/// Only then do they remain atomic if they are not sent in one request.
-fn is_one_transaction(statements: &[&str]) -> bool {
-    let kinds = statements.iter().map(|statement| sql_syntax::classify(statement));
-    let kinds =
-        Vec::from_iter(kinds.filter(|kind| !matches!(kind, StatementKind::Set(..) | StatementKind::Timeout(_))));
-    match &kinds[..] {
-        [
-            StatementKind::Control(Control::Begin(_)),
-            body @ ..,
-            StatementKind::Control(Control::Commit),
-        ] => !body.iter().any(|kind| matches!(kind, StatementKind::Control(_))),
-        _ => false,
-    }
 }
 
 /// Returns whether `statement` is a PRAGMA that the server accepts or explains only in a session.
@@ -183,13 +152,10 @@ fn run_statement(session: &mut Session, statement: &str) -> Result<(), ClientErr
         (State::Buffering(_), Some(Control::Begin(_))) => {
             Err(ClientError::Usage(NESTED_TRANSACTION_MESSAGE.to_owned()))
         }
-        (State::Buffering(open), Some(control)) => {
+        (State::Buffering(open), Some(_)) => {
             let open = std::mem::take(open);
             session.transaction.state = State::Direct;
-            let outcome = match control {
-                Control::Commit => commit_buffered_transaction(session, &open),
-                _ => continue_interactively(session, &open).and_then(|()| run_statement(session, statement)),
-            };
+            let outcome = end_buffering(session, &open, statement, Origin::Buffer);
             session.transaction.has_failed |= outcome.is_err();
             outcome
         }
@@ -201,10 +167,8 @@ fn run_statement(session: &mut Session, statement: &str) -> Result<(), ClientErr
                 "{NESTED_TRANSACTION_MESSAGE}; the open transaction was rolled back"
             )))
         }
-        // Buffer a script's transaction, unless it is read-only. A buffered transaction is later sent with a plain
-        // BEGIN, which would not reject writes.
-        (State::Direct, Some(Control::Begin(mode)))
-            if is_script_transaction && !is_open && mode != BeginMode::ReadOnly =>
+        (State::Direct, Some(Control::Begin(_)))
+            if is_script_transaction && !is_open && choose_route(&[statement], Origin::Script) == Route::Buffer =>
         {
             session.transaction.state = State::Buffering(BufferedTransaction {
                 begin: statement.to_owned(),
@@ -427,16 +391,35 @@ fn continue_interactively(session: &mut Session, open: &BufferedTransaction) -> 
     Ok(())
 }
 
-fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
+/// Sends the buffered statements, which are followed by the transaction control statement `last`.
+fn end_buffering(
+    session: &mut Session,
+    open: &BufferedTransaction,
+    last: &str,
+    origin: Origin,
+) -> Result<(), ClientError> {
+    let buffered = open.statements.iter().map(String::as_str);
+    let statements: Vec<&str> = [open.begin.as_str()]
+        .into_iter()
+        .chain(buffered)
+        .chain([last])
+        .collect();
+    match choose_route(&statements, origin) {
+        Route::Request => match send_as_request(session, open) {
+            Err(error) if error.is_too_large() => end_buffering(session, open, last, Origin::RejectedRequest),
+            outcome => outcome,
+        },
+        Route::Load => load_buffered_transaction(session, open),
+        Route::Interactive => continue_interactively(session, open).and_then(|()| run_statement(session, last)),
+        Route::TooLarge => Err(ClientError::Usage(NOT_LOADABLE_MESSAGE.to_owned())),
+        Route::AsEntered | Route::Buffer => unreachable!("these routes are for new input"),
+    }
+}
+
+/// Runs and commits a buffered transaction in one atomic request.
+fn send_as_request(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
     if open.statements.is_empty() {
         return Ok(());
-    }
-    if open.needs_load_endpoint() {
-        return load_buffered_transaction(session, open);
-    }
-    let too_large = || ClientError::Usage(NOT_LOADABLE_MESSAGE.to_owned());
-    if open.bytes > WRITE_BYTES_MAX {
-        return Err(too_large());
     }
     // Send a plain BEGIN instead of the script's BEGIN statement. The transaction mode is irrelevant within a single
     // request, and SQLite cannot parse Quorlite's additional modes.
@@ -451,12 +434,9 @@ fn commit_buffered_transaction(session: &mut Session, open: &BufferedTransaction
         },
         ..StatementBatch::new(&texts)
     };
-    let result = match send_batch(session, &batch) {
-        Err(error) if error.is_too_large() && open.can_be_loaded() => return load_buffered_transaction(session, open),
-        Err(error) if error.is_too_large() => return Err(too_large()),
-        result => result?,
+    let Some(error) = send_batch(session, &batch)?.error else {
+        return Ok(());
     };
-    let Some(error) = result.error else { return Ok(()) };
     // A timeout applies to the whole request, so the position of its error does not identify a statement.
     if error.code == "SQLITE_INTERRUPT" {
         let hint = "raise the statement timeout with a command such as .timeout 1h";
@@ -484,6 +464,10 @@ fn load_buffered_transaction(session: &mut Session, open: &BufferedTransaction) 
 /// Sends a buffered transaction to `/db/load`.
 fn send_load_request(session: &mut Session, open: &BufferedTransaction) -> Result<(), ClientError> {
     session.client.check_permission("db/load")?;
+    let outdated = query_rows(&session.client, OUTDATED_CLUSTER_QUERY, RequestTimeout::Default, None);
+    if outdated.is_ok_and(|rows| !rows.is_empty()) {
+        return Err(ClientError::Usage(LOAD_NEEDS_UPGRADE_MESSAGE.to_owned()));
+    }
     let texts: Vec<&str> = open.statements.iter().map(String::as_str).collect();
     let (statements, db_timeout) = apply_timeout_pragmas(session, &texts);
     let mut text = "BEGIN;".to_owned();
@@ -504,10 +488,8 @@ fn send_load_request(session: &mut Session, open: &BufferedTransaction) -> Resul
     } else {
         format!("db/load?db_timeout={}us", db_timeout.as_micros())
     };
-    let request = OutgoingRequest::post(&path, Upload::sql(text))
-        .with_timeout(RequestTimeout::None)
-        .in_session(&session.transaction.headers);
-    let response = session.client.fetch(&request)?.json()?;
+    let request = OutgoingRequest::post(&path, Upload::sql(text)).with_timeout(RequestTimeout::None);
+    let response = fetch_in_session(session, request)?;
     session.schema.invalidate();
     match (response["error"].as_str(), response["results"][0]["error"].as_str()) {
         (Some(error), _) => Err(ClientError::from_failed_request(
@@ -517,8 +499,35 @@ fn send_load_request(session: &mut Session, open: &BufferedTransaction) -> Resul
         (None, Some(error)) => Err(ClientError::Request(format!(
             "the transaction was rolled back: {error}"
         ))),
-        (None, None) => session.print_error("The dump was loaded."),
+        (None, None) => {
+            keep_settings(session, &texts)?;
+            session.print_error("The dump was loaded.")
+        }
     }
+}
+
+/// Applies the PRAGMAs among the `statements` of a load to the session, because their effect ends with the load.
+fn keep_settings(session: &mut Session, statements: &[&str]) -> Result<(), ClientError> {
+    for statement in statements {
+        // As in SQLite, `PRAGMA foreign_keys` has no effect inside a transaction.
+        if matches!(sql_syntax::classify(statement), StatementKind::Set(setting, _) if setting != Setting::ForeignKeys)
+        {
+            let request = OutgoingRequest::post("db/query", Upload::sql((*statement).to_owned()));
+            fetch_in_session(session, request)?;
+        }
+    }
+    Ok(())
+}
+
+/// Sends `request`, continues the session with the state in the response, and returns the response's body.
+fn fetch_in_session(session: &mut Session, request: OutgoingRequest<'_>) -> Result<serde_json::Value, ClientError> {
+    let response = session
+        .client
+        .fetch(&request.in_session(&session.transaction.headers))?;
+    if let Some(headers) = response.session_headers() {
+        session.transaction.update(headers);
+    }
+    response.json()
 }
 
 /// Returns the start of a statement on a single line.

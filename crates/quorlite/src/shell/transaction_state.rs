@@ -4,7 +4,7 @@
 use std::fmt;
 use std::rc::Rc;
 
-use sql_syntax::{Control, Pragma, StatementKind};
+use sql_syntax::Control;
 
 use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, SessionHeaders};
 
@@ -23,12 +23,6 @@ const TRANSACTION_TOO_LARGE_MESSAGE: &str = "the transaction is too large to run
 
 /// Maximum size in bytes of the SQL in a script's transaction, which the shell keeps in memory until COMMIT.
 const TRANSACTION_BYTES_MAX: usize = 256 << 20;
-
-/// A buffered transaction that is larger than this, or that has more than [`LOAD_THRESHOLD_STATEMENTS`] statements, may
-/// exceed the server's limits for one write. The shell therefore sends such a transaction to `/db/load` instead, if
-/// [it can](BufferedTransaction::can_be_loaded). A smaller transaction is sent there after status 413.
-const LOAD_THRESHOLD_BYTES: usize = 32 << 20;
-const LOAD_THRESHOLD_STATEMENTS: usize = 100_000;
 
 /// The position of a statement in a script, displayed as `migration.sql:12`.
 #[derive(Debug, Clone)]
@@ -208,42 +202,5 @@ impl BufferedTransaction {
         self.statements.push(statement.to_owned());
         self.locations.push(location);
         Ok(())
-    }
-
-    /// Returns whether the transaction must be sent to `/db/load`. Unlike a normal write, a load is not subject to the
-    /// size limits for one write, and it accepts the rows that a dump inserts into `sqlite_schema` to restore virtual
-    /// tables.
-    pub fn needs_load_endpoint(&self) -> bool {
-        let is_large = self.bytes > LOAD_THRESHOLD_BYTES || self.statements.len() > LOAD_THRESHOLD_STATEMENTS;
-        let writes_schema = |text: &String| Pragma::parse(text).is_some_and(|pragma| pragma.name == "writable_schema");
-        is_large && self.can_be_loaded()
-            || self.statements.iter().any(writes_schema) && !self.contains(StatementKind::CreateTemp)
-    }
-
-    /// Returns whether a load can replace a normal write. A load returns no rows, does not reject leftover TEMP
-    /// tables, and does not start with this session's `last_insert_rowid()`.
-    pub fn can_be_loaded(&self) -> bool {
-        let has_returning = |text: &String| sql_syntax::contains_word(text, "RETURNING");
-        !self.contains(StatementKind::Query)
-            && !self.contains(StatementKind::CreateTemp)
-            && !self.statements.iter().any(has_returning)
-            && !self.uses_earlier_rowid()
-    }
-
-    /// Returns whether a write calls `last_insert_rowid()` before the transaction's first INSERT has finished.
-    fn uses_earlier_rowid(&self) -> bool {
-        for text in &self.statements {
-            let uses_rowid = || sql_syntax::contains_word(text, "last_insert_rowid");
-            match sql_syntax::classify(text) {
-                StatementKind::Insert => return uses_rowid(),
-                StatementKind::UpdateOrDelete if uses_rowid() => return true,
-                _ => {}
-            }
-        }
-        false
-    }
-
-    fn contains(&self, kind: StatementKind) -> bool {
-        self.statements.iter().any(|text| sql_syntax::classify(text) == kind)
     }
 }

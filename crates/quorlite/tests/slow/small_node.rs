@@ -143,7 +143,7 @@ fn long_line_with_a_write_before_its_transaction_is_atomic() {
 }
 
 #[test]
-fn transaction_that_needs_an_earlier_rowid_is_not_loaded() {
+fn loaded_transaction_has_the_rowid_of_its_session() {
     let node = start_small_node(&[]);
     node.execute("CREATE TABLE t(id, body); CREATE TABLE parent(id INTEGER PRIMARY KEY); CREATE TABLE child(parent)");
     let parent = "INSERT INTO parent VALUES(NULL);\n";
@@ -151,11 +151,13 @@ fn transaction_that_needs_an_earlier_rowid_is_not_loaded() {
         "INSERT INTO child VALUES(last_insert_rowid());\n{}COMMIT;\n",
         make_inserts()
     );
-    let error = run_script(&node, &[], &format!("{parent}BEGIN;\n{rest}")).unwrap_err();
-    assert!(error.contains("last_insert_rowid()"), "{error}");
-    assert_has_rows(&node, "child", 0);
-    run_script(&node, &[], &format!("BEGIN;\n{parent}{rest}")).unwrap();
-    assert_eq!(node.execute("SELECT parent FROM child"), "parent\n2\n");
+    run_script(
+        &node,
+        &[],
+        &format!("{parent}BEGIN;\n{rest}INSERT INTO child VALUES(last_insert_rowid());\n"),
+    )
+    .unwrap();
+    assert_eq!(node.execute("SELECT parent FROM child"), format!("parent\n1\n{ROWS}\n"));
 }
 
 #[test]

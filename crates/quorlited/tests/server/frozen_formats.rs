@@ -25,8 +25,13 @@ use crate::support::streams::JsonLineStream;
 const CURRENT_FIXTURE: &str = "v8";
 
 /// A node's identity is bound to its advertised address, which a single node does not need to listen on. The retention
-/// period of a century makes the change feed independent of today's date.
-const NODE_FLAGS: [&str; 3] = ["-node-id=n1", "-raft-adv-addr=127.0.0.1:1", "-changes-age-max=876000h"];
+/// periods of a century make the change feed and the idempotency keys independent of today's date.
+const NODE_FLAGS: [&str; 4] = [
+    "-node-id=n1",
+    "-raft-adv-addr=127.0.0.1:1",
+    "-changes-age-max=876000h",
+    "-idempotency-age-max=876000h",
+];
 
 const SCHEMA: [&str; 7] = [
     "CREATE TABLE items(id INTEGER PRIMARY KEY AUTOINCREMENT, origin TEXT NOT NULL, value)",
@@ -116,7 +121,18 @@ async fn frozen_format_of_sqlite_results() {
     if fixtures::should_write(&fixture.join("storage.tar.gz")) {
         archive_statements(&fixture).await;
     }
-    let expected = read_expected(&fixture);
+    assert_archive_replays(&fixture).await;
+}
+
+/// Only 0.3.0 can write this fixture.
+#[tokio::test]
+async fn frozen_format_of_the_rules_that_version_9_has_changed() {
+    assert_archive_replays(&fixtures::directory().join("version-8-rules")).await;
+}
+
+/// Restores the log archive of `fixture`, and compares the hashes of the result with the recorded ones.
+async fn assert_archive_replays(fixture: &Path) {
+    let expected = read_expected(fixture);
     let dir = unpack(&fixture.join("storage.tar.gz"));
     let config = write_config(dir.path(), json!({"interval": "1h", "continuous": true}));
     let data = dir.path().join("data");

@@ -8,7 +8,7 @@ use std::str::FromStr;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use prost::Message as _;
-use protocol::request::SessionContext;
+use protocol::request::{SessionContext, SessionCounters, WriteReply};
 use sql_syntax::{Control, Setting, StatementKind};
 
 use crate::error::{Error, FailureKind};
@@ -142,6 +142,20 @@ impl SessionState {
     pub fn set(&mut self, setting: Setting, is_on: bool) {
         if let Some(context) = &mut self.context {
             context.set(setting.bit(), is_on);
+        }
+    }
+
+    /// Returns `last_insert_rowid()` and the other counters, or `None` if the session ends with its request.
+    pub fn counters(&self) -> Option<SessionCounters> {
+        self.context.map(|context| context.counters)
+    }
+
+    /// Takes over the counters from the last result of `reply`, if it has any.
+    pub fn record_counters(&mut self, reply: &WriteReply) {
+        let summarized = || reply.error.as_ref()?.summary.as_ref()?.counters;
+        let counters = reply.outcomes.last().and_then(|last| last.counters).or_else(summarized);
+        if let (Some(context), Some(counters)) = (&mut self.context, counters) {
+            context.counters = counters;
         }
     }
 

@@ -6,10 +6,12 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicPtr};
 use chacha20::ChaCha8Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
 use parking_lot::Mutex;
+use protocol::version::ClusterVersion;
 use rusqlite::ffi;
 
 use crate::callbacks::row_changes::RowChanges;
 use crate::callbacks::row_hash::RowHash;
+use crate::connection::time_zone::SharedTimeZone;
 
 /// The current log entry's random number generator, counters and row changes.
 ///
@@ -18,12 +20,16 @@ pub(crate) struct CallbackState {
     /// The connection that calls the hooks. SQLite does not pass it to the update hook.
     pub(crate) connection: AtomicPtr<ffi::sqlite3>,
     random: Mutex<ChaCha8Rng>,
-    /// The replicated value of `changes()` at the start of the running statement.
-    pub(crate) changes: AtomicI64,
+    /// The version whose rules the connection follows.
+    pub(crate) version: Mutex<ClusterVersion>,
+    pub(crate) time_zone: SharedTimeZone,
+    /// What `changes()` returns instead of 0. Under version 8, this is its value at the start of the running statement,
+    /// even if a trigger's statement has changed no rows since then.
+    pub(crate) changes_instead_of_zero: AtomicI64,
     /// The offset to add to the connection's `total_changes()` to obtain the replicated value.
     pub(crate) total_changes_offset: AtomicI64,
-    /// Set once a row has been stored with the largest possible rowid in a table without AUTOINCREMENT. The write must
-    /// then fail, because SQLite would pick later rowids in that table at random.
+    /// Set once a row has been stored with the largest possible rowid in a table without AUTOINCREMENT. Version 8 then
+    /// fails the write, because it cannot pick enough later rowids in that table.
     pub(crate) max_rowid_used: AtomicBool,
     /// Set once SQLite has looked up a collation that does not exist.
     pub(crate) has_missed_collation: AtomicBool,
@@ -41,7 +47,9 @@ impl CallbackState {
         Self {
             connection: AtomicPtr::default(),
             random: Mutex::new(ChaCha8Rng::seed_from_u64(0)),
-            changes: AtomicI64::new(0),
+            version: Mutex::new(ClusterVersion::NEWEST),
+            time_zone: SharedTimeZone::default(),
+            changes_instead_of_zero: AtomicI64::new(0),
             total_changes_offset: AtomicI64::new(0),
             max_rowid_used: AtomicBool::new(false),
             has_missed_collation: AtomicBool::new(false),
@@ -49,6 +57,21 @@ impl CallbackState {
             dropped_table: DroppedTable::default(),
             row_changes: RowChanges::default(),
             row_hash: Mutex::default(),
+        }
+    }
+
+    /// Returns the version whose rules the connection follows.
+    pub(crate) fn version(&self) -> ClusterVersion {
+        *self.version.lock()
+    }
+
+    /// Returns the number from which SQLite derives a rowid, in a table that contains the largest one. Version 8 keeps
+    /// the `candidate`, which depends only on the previous rowid.
+    pub(crate) fn choose_random_rowid(&self, candidate: i64) -> i64 {
+        if self.version() >= ClusterVersion::V9 {
+            self.next_random()
+        } else {
+            candidate
         }
     }
 

@@ -26,6 +26,7 @@ use rusqlite::limits::Limit;
 use rusqlite::{Connection, OpenFlags};
 
 use crate::connection::extensions::Extensions;
+use crate::connection::time_zone::SharedTimeZone;
 use crate::error::Error;
 use crate::ffi::fork_snapshot::ForkSnapshot;
 use crate::ffi::head::Head;
@@ -62,6 +63,8 @@ pub struct DatabaseOptions {
     pub read_disk_budget: Option<Arc<dyn ReadDiskBudget>>,
     /// The cluster version of a new database, or `None` for the newest version.
     pub initial_version: Option<ClusterVersion>,
+    /// The time zone of reads. The writer replaces it with the cluster's zone, once the database has one.
+    pub time_zone: SharedTimeZone,
 }
 
 /// Opens a read-only connection to the database at `path`.
@@ -221,6 +224,7 @@ fn apply_common_settings(connection: &Connection, options: &DatabaseOptions, cac
     }
     connection::set_bug_fixes(connection, ClusterVersion::NEWEST);
     set_pragma(connection, "cache_size", &format!("-{cache_kib}"))?;
+    options.time_zone.install(connection)?;
     functions::install_linear_time_functions(connection)?;
     functions::install_math_functions(connection)
 }

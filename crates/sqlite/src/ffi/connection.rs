@@ -115,6 +115,15 @@ pub(crate) fn set_last_insert_rowid(connection: &Connection, rowid: i64) {
     unsafe { ffi::sqlite3_set_last_insert_rowid(connection.handle(), rowid) }
 }
 
+/// Sets the result of `sqlite3_changes()`; see `set-changes.patch`.
+pub(crate) fn set_changes(connection: &Connection, changes: i64) {
+    unsafe extern "C" {
+        fn quorlite_set_changes(db: *mut ffi::sqlite3, changes: i64);
+    }
+    // SAFETY: the handle is alive, and only this thread uses it.
+    unsafe { quorlite_set_changes(connection.handle(), changes) }
+}
+
 /// How the last rowid was set. The discriminants are defined in `withheld-rowid.patch`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RowidKind {

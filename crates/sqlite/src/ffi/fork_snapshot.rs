@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
 use protocol::rows::CellRef;
+use protocol::version::ClusterVersion;
 
 use crate::ffi::head::PendingPages;
 use crate::ffi::statement::{CachedConnection, ControlStatement};
@@ -28,6 +29,8 @@ pub(crate) struct ForkSnapshot {
     pub(crate) applied_index: u64,
     /// See [`crate::ReplicaState::content_id`].
     pub(crate) content_id: u64,
+    /// The cluster version as of `applied_index`.
+    pub(crate) version: ClusterVersion,
     pub(crate) page_bytes: usize,
     pub(crate) page_count: u64,
 }

@@ -237,15 +237,13 @@ unsafe extern "C" fn free(memory: *mut c_void) {
     unsafe { ffi::sqlite3_free(memory) }
 }
 
-/// Implements `changes()` so that it returns the same value on every node. The writer resets SQLite's own counter to 0
-/// before each statement that calls this function. If that counter is still 0, the function returns the replicated
-/// counter in [`CallbackState`] instead.
+/// Implements `changes()`. The writer sets SQLite's own counter to the session's value before each statement.
 unsafe extern "C" fn changes(call: Call, _: c_int, _: *mut Value) {
     // SAFETY: this callback is registered with `register_function`, as `callback_state` requires.
     unsafe {
         let local = ffi::sqlite3_changes64(ffi::sqlite3_context_db_handle(call));
         let count = if local == 0 {
-            callback_state(call).changes.load(Relaxed)
+            callback_state(call).changes_instead_of_zero.load(Relaxed)
         } else {
             local
         };

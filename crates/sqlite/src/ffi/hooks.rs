@@ -8,6 +8,7 @@ use std::{ptr, slice};
 use protocol::changes::{ChangeKind, ChangeRef};
 use protocol::fault;
 use protocol::rows::CellRef;
+use protocol::version::ClusterVersion;
 use rusqlite::{Connection, ffi};
 
 use crate::callbacks::row_changes::{RowChanges, is_captured_table};
@@ -39,7 +40,7 @@ unsafe extern "C" fn on_update(
 ) {
     // SAFETY: `data` is the context that `install_update_hook` was given.
     let context = unsafe { &*data.cast::<CallbackState>() };
-    if rowid == i64::MAX && operation != ffi::SQLITE_DELETE {
+    if rowid == i64::MAX && operation != ffi::SQLITE_DELETE && context.version() < ClusterVersion::V9 {
         // With AUTOINCREMENT, the next insert fails with `SQLITE_FULL` instead of picking a random rowid. Check the
         // table now, because a later statement of the same SQL string may give its name to another table.
         let db = context.connection.load(Relaxed);

@@ -13,12 +13,11 @@
 //!             xCurrentTime ──► the entry's timestamp, bound to this thread
 //! ```
 //!
-//! The entry's timestamp is thread-local; see [`ClockGuard`]. While a timestamp is set, the `'localtime'` modifier
-//! means UTC, because nodes may be in different time zones.
+//! The entry's timestamp is thread-local; see [`ClockGuard`].
 #![allow(unsafe_code)]
 
 use std::cell::Cell;
-use std::ffi::{CStr, CString, OsStr, c_char, c_int, c_void};
+use std::ffi::{CStr, CString, OsStr, c_char, c_int};
 use std::fs::File;
 use std::hash::{BuildHasher, RandomState};
 use std::os::unix::ffi::OsStrExt;
@@ -198,9 +197,6 @@ fn initialize_sqlite() -> Result<UnixVfs, String> {
         if base.is_null() || (*base).iVersion < 3 {
             return Err("SQLite has no unix VFS".to_owned());
         }
-        // With an argument of 2, this test control makes SQLite call `callback` instead of the C library's `localtime`.
-        let callback: unsafe extern "C" fn(*const c_void, *mut c_void) -> c_int = local_time;
-        ffi::sqlite3_test_control(ffi::SQLITE_TESTCTRL_LOCALTIME_FAULT, 2 as c_int, callback);
         Ok(UnixVfs(base))
     }
 }
@@ -433,23 +429,4 @@ unsafe extern "C" fn current_time(vfs: *mut ffi::sqlite3_vfs, out: *mut f64) -> 
         *out = julian_ms as f64 / MILLISECONDS_PER_DAY;
         code
     }
-}
-
-unsafe extern "C" {
-    fn localtime_r(time: *const c_void, broken_down: *mut c_void) -> *mut c_void;
-    fn gmtime_r(time: *const c_void, broken_down: *mut c_void) -> *mut c_void;
-}
-
-/// Implements SQLite's `'localtime'`: UTC while an entry is being applied, and the node's time zone otherwise. Returns
-/// 0 on success.
-unsafe extern "C" fn local_time(time: *const c_void, broken_down: *mut c_void) -> c_int {
-    // SAFETY: SQLite passes pointers to a `time_t` and a `struct tm`, which are the arguments that `gmtime_r` and
-    // `localtime_r` take.
-    let result = unsafe {
-        match CLOCK_US.get() {
-            Some(_) => gmtime_r(time, broken_down),
-            None => localtime_r(time, broken_down),
-        }
-    };
-    c_int::from(result.is_null())
 }

@@ -6,6 +6,7 @@ use std::time::Instant;
 use protocol::Position;
 use protocol::entry::{TransactionCommit, TransactionStatement, TransactionVerdict};
 use protocol::request::{OutcomeKind, RequestKind, SessionCounters, Statement, Value, WriteRequest};
+use protocol::version::ClusterVersion;
 use rusqlite::Connection;
 
 use super::{Fork, ForkError, ForkOptions, ForkPool};
@@ -376,7 +377,6 @@ fn node_local_and_transaction_control_statements_are_rejected() {
         ("CREATE TEMP VIEW u AS SELECT 1", "TEMP views"),
         ("VACUUM", "VACUUM"),
         ("UPDATE sqlite_quorlite SET idx=1", "reserved for Quorlite"),
-        ("INSERT INTO t VALUES(9223372036854775807)", "rowid 9223372036854775807"),
     ] {
         let result = client.run(sql);
         assert!(result.starts_with('!') && result.contains(error), "{sql}: {result}");
@@ -387,6 +387,34 @@ fn node_local_and_transaction_control_statements_are_rejected() {
         "as in SQLite, statements before the failing statement keep their effect"
     );
     assert!(database.apply_commit(&client.entry, false));
+}
+
+#[test]
+fn replay_picks_the_same_rowids_after_the_largest_one() {
+    let mut database = TestDatabase::with_follower();
+    database.apply_write("CREATE TABLE t(a INTEGER PRIMARY KEY); INSERT INTO t VALUES(9223372036854775807)");
+    let mut client = database.begin_transaction();
+    for _ in 0..1000 {
+        client.run("INSERT INTO t VALUES(NULL) RETURNING a");
+    }
+    assert_eq!(client.run("SELECT count(*) FROM t"), "[1001]");
+    database.apply_write("CREATE TABLE unrelated(a)");
+    assert!(database.apply_commit(&client.entry, false));
+}
+
+#[test]
+fn transaction_follows_the_cluster_version() {
+    let mut database = TestDatabase::new();
+    database.apply_write("CREATE TABLE t(a INTEGER PRIMARY KEY)");
+    for (version, is_allowed) in [(ClusterVersion::V8, false), (ClusterVersion::V9, true)] {
+        let mut transaction = WriteTransaction::begin(&mut database.writer).unwrap();
+        transaction.state_mut().version = version;
+        commit_next_index(transaction, &mut database.index, 0);
+        let result = database
+            .begin_transaction()
+            .run("INSERT INTO t VALUES(9223372036854775807)");
+        assert_eq!(!result.contains("is not allowed"), is_allowed, "{result}");
+    }
 }
 
 #[test]

@@ -130,19 +130,10 @@ pub(crate) fn find_content_table(sql: &str) -> Option<String> {
     }
     while let Some(token) = tokens.next() {
         if token.eq_ignore_ascii_case("content") && tokens.accept("=") {
-            return tokens.next().map(unquote_name);
+            return tokens.next().map(sql_syntax::unescape_name);
         }
     }
     None
-}
-
-pub(crate) fn unquote_name(token: &str) -> String {
-    for quote in ["\"", "'", "`"] {
-        if let Some(name) = token.strip_prefix(quote).and_then(|rest| rest.strip_suffix(quote)) {
-            return name.replace(&quote.repeat(2), quote);
-        }
-    }
-    sql_syntax::unquoted(token).to_owned()
 }
 
 /// Returns a name of the rowid that none of `columns` hides.

@@ -81,7 +81,7 @@ fn frozen_format_of_system_tables() {
 #[test]
 fn other_formats_are_refused_but_not_corrupt() {
     let older = common::OLDER_RELEASE_HINT;
-    for (format, hint) in [(1, older), (6, older), (7, older), (9, "upgrade this node")] {
+    for (format, hint) in [(1, older), (6, older), (7, older), (10, "upgrade this node")] {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("db.sqlite");
         drop(DatabaseWriter::open(&path, &DatabaseOptions::default()).unwrap());

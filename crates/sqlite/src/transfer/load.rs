@@ -231,6 +231,8 @@ pub fn validate(
 pub struct ValidatedFile {
     /// Describes a corrupt FTS5 index and its repair. Such a file is loaded anyway, because SQL can repair the index.
     pub full_text_corruption: Option<String>,
+    /// A table without AUTOINCREMENT that contains the largest rowid, which cluster version 8 does not support.
+    pub table_with_largest_rowid: Option<String>,
 }
 
 /// Names the checks of [`validate`] in the error message if they run out of memory.
@@ -297,24 +299,25 @@ fn check_content(connection: &Connection) -> Result<ValidatedFile, Error> {
             "view {view} is nested too deeply; reduce the number of nested views"
         )));
     }
-    // Reject a table without AUTOINCREMENT that contains the maximum rowid. SQLite picks new rowids at random for such
-    // a table, which would make replicas diverge (invariant D3).
+    Ok(ValidatedFile {
+        full_text_corruption,
+        table_with_largest_rowid: find_table_with_largest_rowid(connection)?,
+    })
+}
+
+/// See [`ValidatedFile::table_with_largest_rowid`].
+fn find_table_with_largest_rowid(connection: &Connection) -> Result<Option<String>, Error> {
     for (name, rowid) in content_hash::list_rowid_tables(connection).map_err(classify_error)? {
         let table = quote_identifier(&name);
-        let max_rowid_query = format!(
+        let query = format!(
             "SELECT 1 WHERE (SELECT max({rowid}) FROM main.{table} NOT INDEXED)={}",
             i64::MAX
         );
-        if query_text(connection, &max_rowid_query)?.is_some() && !connection::is_autoincrement_table(connection, &name)
-        {
-            return Err(Error::InvalidDatabase(format!(
-                "table {table} has a row at rowid {}, which makes SQLite pick new rowids at random; change the \
-                 rowid of that row or delete the row",
-                i64::MAX
-            )));
+        if query_text(connection, &query)?.is_some() && !connection::is_autoincrement_table(connection, &name) {
+            return Ok(Some(name));
         }
     }
-    Ok(ValidatedFile { full_text_corruption })
+    Ok(None)
 }
 
 /// Rejects the rows of `sqlite_schema` that pass SQLite's integrity check but would stop a replica.

@@ -5,11 +5,11 @@
 
 use std::collections::BTreeSet;
 
-use sql_syntax::is_one_of;
+use sql_syntax::{is_one_of, unescape_name};
 
 use crate::callbacks::row_changes::TableWrite;
 use crate::error::Error;
-use crate::schema::objects::{ObjectKind, SchemaObject, contains_name, unquote_name};
+use crate::schema::objects::{ObjectKind, SchemaObject, contains_name};
 use crate::undo::history::{UndoneEntry, refuse};
 use crate::undo::recording::list_writes;
 use crate::undo::row::Operation;
@@ -204,8 +204,8 @@ fn list_condition_columns(trigger: &SchemaObject) -> BTreeSet<String> {
     let tokens = Vec::from_iter(sql_syntax::tokenize(&trigger.sql).map(str::to_ascii_uppercase));
     let mut columns = BTreeSet::new();
     for window in tokens.windows(3) {
-        if window[1] == "." && is_one_of(&unquote_name(&window[0]), &["OLD", "NEW"]) {
-            columns.insert(unquote_name(&window[2]));
+        if window[1] == "." && is_one_of(&unescape_name(&window[0]), &["OLD", "NEW"]) {
+            columns.insert(unescape_name(&window[2]));
         } else if window[2] == "BEGIN" {
             break;
         }
@@ -279,7 +279,7 @@ fn parse_step(tokens: &[&str]) -> Option<TriggerStep> {
         _ => return None,
     };
     Some(TriggerStep {
-        table: unquote_name(table),
+        table: unescape_name(table),
         effect,
         has_query: has_query(rest),
         has_range: rest
@@ -324,7 +324,7 @@ fn is_command(command: &str, table: &str, tokens: &[&str]) -> bool {
         .take_while(|token| !is_one_of(token, &["VALUES", "SELECT"]));
     // SQLite also accepts a string in double quotes.
     let has_command = tokens.iter().any(|token| token.trim_matches(['\'', '"']) == command);
-    has_command && columns.any(|column| unquote_name(column) == unquote_name(table))
+    has_command && columns.any(|column| unescape_name(column) == unescape_name(table))
 }
 
 /// Returns a statement that has the same triggers as the script's statement for `operation`.

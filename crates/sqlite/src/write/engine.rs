@@ -42,8 +42,8 @@ pub(crate) mod schema_cache;
 pub(crate) mod schema_summary;
 pub(crate) mod settings;
 
-/// A DELETE that matches no rows. Running it resets the connection's `changes()` to zero.
-const RESET_CHANGES_SQL: &str = "DELETE FROM sqlite_quorlite_windows WHERE incarnation IS NULL";
+/// A write that matches no rows.
+const EMPTY_WRITE_SQL: &str = "DELETE FROM sqlite_quorlite_windows WHERE incarnation IS NULL";
 
 /// A borrowed write connection, together with the state that it shares with SQLite's callbacks.
 #[derive(Clone, Copy)]
@@ -284,16 +284,6 @@ impl<'a> Engine<'a> {
         })
     }
 
-    /// Resets SQLite's own `changes()` counter to zero. Called before a statement that uses the SQL function
-    /// `changes()` or `total_changes()`.
-    ///
-    /// SQLite's counter may hold a value left by an internal statement. Quorlite overrides `changes()` with a function
-    /// that treats zero as "not updated during this statement", and in that case returns the replicated value in
-    /// `CallbackState::changes`.
-    pub(crate) fn reset_change_count(&self) -> Result<(), SqlError> {
-        self.without_authorizer(|cached_connection| cached_connection.run_statement(RESET_CHANGES_SQL, &[]))
-    }
-
     /// Raises the length limits for values and SQL to SQLite's maximum until the returned [`LengthLimitGuard`] is
     /// dropped. This is needed because values that were loaded from a file can exceed the normal limits.
     pub(crate) fn allow_long_values(&self) -> Result<LengthLimitGuard<'a>, Error> {
@@ -424,6 +414,6 @@ impl<'a> Engine<'a> {
     /// Checks that SQLite still allows writes in the current transaction. It does not after `SQLITE_CORRUPT`, even if
     /// that error occurred in a nested statement and was never reported.
     pub(crate) fn check_writable(&self) -> Result<(), Error> {
-        self.run_internal(RESET_CHANGES_SQL)
+        self.run_internal(EMPTY_WRITE_SQL)
     }
 }

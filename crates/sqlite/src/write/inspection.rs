@@ -17,6 +17,7 @@ use crate::ffi::vfs::ClockGuard;
 use crate::write::ddl::reload::scan_schema;
 use crate::write::engine::Engine;
 use crate::write::engine::context::WriterContext;
+use crate::write::rules::apply_rules;
 use crate::write::writer;
 use crate::write::writer::DatabaseWriter;
 
@@ -59,6 +60,8 @@ pub fn describe_bytecode(
         cached_connection: &cached_connection,
         context: &context,
     };
+    let callbacks = &engine.context.callbacks;
+    apply_rules(new_engine, callbacks.version(), callbacks.time_zone.get().as_ref())?;
     new_engine.apply_settings(engine.context.settings())?;
     scan_schema(new_engine)?;
 

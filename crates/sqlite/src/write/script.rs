@@ -2,7 +2,7 @@
 //!
 //! The whole dump runs inside one savepoint. Each statement runs like an ordinary write. The same applies to the
 //! [script of a table restore](restore_script). [`virtual_tables`] handles the rows that a dump inserts into
-//! `sqlite_schema`.
+//! `sqlite_schema`, and [`refill`] its writes to shadow tables.
 //!
 //! Since version 3.51, the shell also creates `sqlite_sequence` explicitly, and `.recover` does the same for the
 //! statistics tables. SQLite reserves these names, so the loader creates the tables itself.
@@ -12,6 +12,7 @@
 //!   transaction is considered truncated and has no effect.
 //! * Only a dump can write to `sqlite_schema`, and only to add virtual tables. If SQLite cannot parse the resulting
 //!   schema, the dump is rolled back.
+//! * Only a dump can write to shadow tables, and only to those of the virtual tables that it has created.
 
 use std::io::Read;
 use std::time::Instant;
@@ -20,6 +21,7 @@ use protocol::request::{
     OutcomeKind, RequestKind, SessionCounters, Statement as Text, StatementResult, WriteCounters, WriteReply,
 };
 use protocol::rows::CellRef;
+use protocol::version::ClusterVersion;
 use rusqlite::ffi::{SQLITE_ERROR, SQLITE_TOOBIG};
 use sql_syntax::Setting;
 
@@ -29,7 +31,6 @@ use crate::error::Error;
 use crate::ffi::statement::{SqlError, to_sql_error};
 use crate::limits::accounting::MemoryCharge;
 use crate::limits::sizes::SQLITE_LENGTH_MAX;
-use crate::system_tables::ReplicaState;
 use crate::write::attempt::ExecutedEntry;
 use crate::write::ddl::capture::flush_virtual_tables;
 use crate::write::ddl::checks::{check_layout_dependencies, check_schema_memory};
@@ -39,6 +40,7 @@ use crate::write::ddl::update::finish_postponed_reload;
 use crate::write::engine::Engine;
 use crate::write::engine::properties::{ReloadPoint, StatementFlags};
 use crate::write::script::dump_parser::{DumpDirective, DumpParser, DumpReadError, SEQUENCE_TABLE, SqliteTable};
+use crate::write::script::refill::ShadowRefill;
 use crate::write::script::restore_script::{RestoreScriptError, RestoreScriptReader};
 use crate::write::script::virtual_tables::DumpedVirtualTables;
 use crate::write::statement::effect_hash::EffectHash;
@@ -50,6 +52,7 @@ use crate::write::statement::unit::{UnitOutcome, UnitSavepoint, run_unit, valida
 use crate::write::statement::validation::stop_deferring_foreign_keys;
 
 mod dump_parser;
+mod refill;
 pub(crate) mod restore_script;
 #[cfg(test)]
 mod tests;
@@ -97,6 +100,7 @@ pub(crate) struct ScriptRun<'a> {
     effect: u64,
     is_schema_writable: bool,
     virtual_tables: DumpedVirtualTables<'a>,
+    refill: ShadowRefill<'a>,
     /// The result of the last statement, which becomes the result of the dump.
     last_result: Option<StatementResult>,
 }
@@ -109,19 +113,26 @@ fn abort_dump(message: &str) -> DumpStepResult {
 }
 
 impl<'a> ScriptRun<'a> {
-    /// Creates a loader for the entry that follows `state`. The `n`th statement of the dump, counting from 1, uses the
-    /// random seed `seed + n`.
-    pub(crate) fn new(engine: Engine<'a>, state: &ReplicaState, options: &'a DatabaseOptions, seed: u64) -> Self {
+    /// Creates a loader that continues from the hash `effect` and from `counters`. The `n`th statement of the dump,
+    /// counting from 1, uses the random seed `seed + n`.
+    pub(crate) fn new(
+        engine: Engine<'a>,
+        effect: u64,
+        counters: SessionCounters,
+        options: &'a DatabaseOptions,
+        seed: u64,
+    ) -> Self {
         Self {
             engine,
-            session: SessionState::new(state.counters()),
-            effect: state.effect,
-            initial_effect: state.effect,
+            session: SessionState::new(counters),
+            effect,
+            initial_effect: effect,
             options,
             seed,
             reload_point: ReloadPoint::EndOfDump,
             is_schema_writable: false,
             virtual_tables: DumpedVirtualTables::new(engine),
+            refill: ShadowRefill::new(engine),
             last_result: None,
         }
     }
@@ -192,9 +203,10 @@ impl<'a> ScriptRun<'a> {
                 None => {
                     let mut copy_memory = MemoryCharge::default();
                     copy_memory.grow(sql.len())?;
-                    self.run_statement(&Text::new(sql))?
+                    self.run_dumped_statement(sql)?
                 }
                 Some(directive) => {
+                    self.refill.finish_writes()?;
                     self.last_result = Some(StatementResult::new(self.current_counters_outcome()));
                     self.run_directive(directive, sql)?
                 }
@@ -207,7 +219,24 @@ impl<'a> ScriptRun<'a> {
         if self.session.has_open_transaction() {
             return abort_dump(TRUNCATED_DUMP_MESSAGE);
         }
+        self.refill.finish_writes()?;
         self.restore_virtual_tables()
+    }
+
+    /// Executes a statement of an SQL dump that is not a directive.
+    fn run_dumped_statement(&mut self, sql: &str) -> DumpStepResult {
+        let text = Text::new(sql);
+        if !self.refill.is_allowed_write(sql) {
+            self.refill.finish_writes()?;
+            let earlier_tables = self.refill.list_earlier_tables(sql);
+            let result = self.run_statement(&text)?;
+            self.refill.record_statement(sql, earlier_tables);
+            return Ok(result);
+        }
+        if let Err(error) = self.refill.begin_writes(self.session.flags())? {
+            return Ok(Err(error));
+        }
+        refill::allow_shadow_writes(self.engine, || self.run_statement(&text))
     }
 
     fn run_restore_statements(&mut self, script: &mut dyn Read) -> Result<Result<(), SqlError>, RestoreScriptError> {
@@ -354,7 +383,8 @@ impl<'a> ScriptRun<'a> {
         }
         finish_postponed_reload(self.engine, flags)?;
         if self.engine.is_tentative() {
-            check_shadow_tables(self.engine, self.virtual_tables.restored(), self.options)?;
+            let names = self.virtual_tables.restored().iter().chain(self.refill.refilled());
+            check_shadow_tables(self.engine, names, self.options)?;
         }
         // The reload may have added statistics to the schema.
         check_schema_memory(self.engine, flags)?;
@@ -366,26 +396,30 @@ impl<'a> ScriptRun<'a> {
     }
 
     fn build_result(self, result: Result<(), SqlError>) -> ExecutedEntry {
-        let Err(error) = result else {
-            return ExecutedEntry {
-                has_node_local_rows: false,
-                reply: build_reply(self.last_result),
-                effect: self.effect,
-            };
+        let (mut last_result, effect) = match result {
+            Ok(()) => (self.last_result, self.effect),
+            Err(error) => {
+                let mut effect_hash = EffectHash::new(self.initial_effect);
+                effect_hash.add_error(error.primary_code());
+                (
+                    Some(StatementResult::new(OutcomeKind::Error(error))),
+                    effect_hash.finish(),
+                )
+            }
         };
-        let mut effect_hash = EffectHash::new(self.initial_effect);
-        effect_hash.add_error(error.primary_code());
+        // A reply can be stored with its idempotency key, so version 8 must not gain a field.
+        if let Some(result) = &mut last_result
+            && self.engine.context.callbacks.version() >= ClusterVersion::V9
+        {
+            result.counters = Some(self.session.counters());
+        }
         ExecutedEntry {
             has_node_local_rows: false,
-            reply: build_reply(Some(StatementResult::new(OutcomeKind::Error(error)))),
-            effect: effect_hash.finish(),
+            reply: WriteReply {
+                outcomes: last_result.into_iter().collect(),
+                ..WriteReply::default()
+            },
+            effect,
         }
-    }
-}
-
-fn build_reply(outcome: Option<StatementResult>) -> WriteReply {
-    WriteReply {
-        outcomes: outcome.into_iter().collect(),
-        ..WriteReply::default()
     }
 }

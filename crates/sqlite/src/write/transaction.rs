@@ -18,10 +18,13 @@
 
 use std::io;
 use std::io::Read;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use protocol::fault;
-use protocol::request::WriteRequest;
+use protocol::request::{SessionCounters, WriteRequest};
+use protocol::time_zone::TimeZone;
+use protocol::version::ClusterVersion;
 use sql_syntax::Setting;
 
 use crate::callbacks::row_changes::EncodedGroup;
@@ -112,6 +115,11 @@ impl<'w> WriteTransaction<'w> {
         self.writer.engine().apply_settings(self.state.settings)
     }
 
+    /// Sets the time zone of subsequent transactions, which must also be in the settings of [`Self::state`].
+    pub fn set_time_zone(&mut self, zone: Option<TimeZone>) {
+        self.state.time_zone = zone.map(Arc::new);
+    }
+
     /// Applies `options` until the returned scope ends, even if this transaction is replaced by another for a retry.
     pub fn begin_entry(&mut self, options: EntryOptions) -> EntryScope {
         EntryScope::begin(self.writer.context(), options)
@@ -159,12 +167,20 @@ impl<'w> WriteTransaction<'w> {
     /// Runs an SQL dump atomically, and advances the clock and counters in [`Self::state`]. Reads `text` one statement
     /// at a time, so memory use is bounded by the longest statement.
     ///
+    /// From version 9 on, the dump begins with the `counters` of the client's session, and its result has the new ones.
+    ///
     /// # Errors
     ///
     /// Returns [`Error::NodeFailure`], or [`Error::Io`] if `text` cannot be read. The caller must stop applying
     /// entries.
-    pub fn run_script(&mut self, text: &mut dyn Read, clock_us: i64, seed: u64) -> Result<ScriptOutcome, Error> {
-        self.run_script_in_format(text, ScriptFormat::Sql, clock_us, seed)
+    pub fn run_script(
+        &mut self,
+        text: &mut dyn Read,
+        clock_us: i64,
+        seed: u64,
+        counters: SessionCounters,
+    ) -> Result<ScriptOutcome, Error> {
+        self.run_script_in_format(text, ScriptFormat::Sql, clock_us, seed, counters)
     }
 
     /// Like [`Self::run_script`], but for the script of a [table restore](crate::transfer::table_restore).
@@ -174,7 +190,13 @@ impl<'w> WriteTransaction<'w> {
         clock_us: i64,
         seed: u64,
     ) -> Result<ScriptOutcome, Error> {
-        self.run_script_in_format(script, ScriptFormat::TableRestore, clock_us, seed)
+        self.run_script_in_format(
+            script,
+            ScriptFormat::TableRestore,
+            clock_us,
+            seed,
+            SessionCounters::default(),
+        )
     }
 
     fn run_script_in_format(
@@ -183,11 +205,17 @@ impl<'w> WriteTransaction<'w> {
         format: ScriptFormat,
         clock_us: i64,
         seed: u64,
+        session_counters: SessionCounters,
     ) -> Result<ScriptOutcome, Error> {
+        let counters = if self.state.row.version >= ClusterVersion::V9 {
+            session_counters
+        } else {
+            self.state.row.counters()
+        };
         self.state.row.advance_clock(clock_us);
         let _clock = ClockGuard::bind(self.state.row.clock_us);
         let (outcome, counters) = self.run_client_sql(self.state.settings, |engine| {
-            ScriptRun::new(engine, &self.state.row, self.writer.options(), seed).run(script, format)
+            ScriptRun::new(engine, self.state.row.effect, counters, self.writer.options(), seed).run(script, format)
         })?;
         self.state.row.set_counters(counters);
         Ok(outcome)
@@ -234,11 +262,13 @@ impl<'w> WriteTransaction<'w> {
     /// Returns whether the caller must commit before applying the next entry. If the schema has FTS3 or FTS4 tables or
     /// enforced deferred foreign keys, an entry's effects could otherwise depend on how this replica batches entries,
     /// which would violate determinism (invariant D3). The same is true after an entry has used TEMP tables or
-    /// `case_sensitive_like`, whose effects can be discarded only between transactions, or has raised the version.
+    /// `case_sensitive_like`, whose effects can be discarded only between transactions, or has changed the
+    /// cluster version or the time zone.
     pub fn must_commit(&self) -> bool {
         let engine = self.writer.engine();
         engine.context.needs_own_transaction()
             || self.state.row.version != self.writer.committed().version
+            || self.state.time_zone != engine.context.callbacks.time_zone.get()
             || engine.has_temp_database()
             || engine.context.history.has_replaced_like()
     }

@@ -68,6 +68,7 @@ pub fn run_vacuum(writer: &mut DatabaseWriter, vacuum: VacuumRequest<'_>) -> Res
     );
     writer.roll_back_if_abandoned()?;
     disk::clear_failure();
+    writer.apply_committed_rules()?;
     let mut state = writer.committed().clone();
     state.advance_clock(request.clock_us);
     let counters = request

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use parking_lot::Mutex;
+use protocol::time_zone::TimeZone;
 use protocol::version::ClusterVersion;
 use protocol::{Position, entry, fault};
 use rusqlite::Connection;
@@ -23,12 +24,14 @@ use sql_syntax::Setting;
 
 use crate::connection::extensions::FillRandom;
 use crate::connection::open::DatabaseOptions;
+use crate::connection::time_zone::SharedTimeZone;
 use crate::connection::{allowlist, open};
 use crate::durability::checkpoint::Checkpointer;
 use crate::durability::{Wal, checksums, wal_validation};
 use crate::error::Error;
 use crate::ffi::database_lock::DatabaseLock;
 use crate::ffi::head::{Commit, Head};
+use crate::ffi::integer_hook::IntegerHook;
 use crate::ffi::statement::{CachedConnection, to_sql_error};
 use crate::ffi::{connection, functions, hooks};
 use crate::limits::interrupt::{Interrupt, STEPS_PER_POLL};
@@ -45,6 +48,7 @@ use crate::write::engine::context::WriterContext;
 use crate::write::engine::properties::StatementFlags;
 use crate::write::engine::settings::EnabledSettings;
 use crate::write::engine::{Engine, authorizer};
+use crate::write::rules::apply_rules;
 use crate::write::system_rows::SystemTables;
 
 #[cfg(test)]
@@ -82,6 +86,18 @@ pub(super) struct TransactionalState {
     pub(super) row: ReplicaState,
     /// The settings that each entry starts with.
     pub(super) settings: EnabledSettings,
+    /// The time zone in the row's settings.
+    pub(super) time_zone: Option<Arc<TimeZone>>,
+}
+
+impl TransactionalState {
+    /// Makes reads use the cluster's time zone. Until there is one, they keep the node's own.
+    fn share_time_zone(&self, read_time_zone: &SharedTimeZone) {
+        fault!(OwnTimeZone, return);
+        if let Some(zone) = &self.time_zone {
+            read_time_zone.replace(Some(zone));
+        }
+    }
 }
 
 /// A commit that readers and crash recovery cannot see yet.
@@ -91,6 +107,7 @@ pub struct PendingCommit {
     commit: Arc<Commit>,
     state: TransactionalState,
     published: Arc<Mutex<TransactionalState>>,
+    read_time_zone: SharedTimeZone,
     has_changed_schema: bool,
 }
 
@@ -120,6 +137,7 @@ impl PendingCommit {
     pub fn publish(&self) -> Result<(), Error> {
         self.head.publish(&self.commit)?;
         *self.published.lock() = self.state.clone();
+        self.state.share_time_zone(&self.read_time_zone);
         Ok(())
     }
 }
@@ -152,10 +170,10 @@ impl DatabaseWriter {
     fn open_validated(path: &Path, options: &DatabaseOptions) -> Result<Self, Error> {
         let anchor = open::open_writer(path, options)?;
         let state = read_or_create_system_tables(path, options, &anchor)?;
-        if let Some(entry::ClusterSettings { extensions, .. }) = entry::ClusterSettings::decode_stored(&state.settings)
-        {
-            fault!(OwnExtensions, let extensions = options.extensions.available());
-            options.extensions.set_enabled(&extensions);
+        let stored_settings = entry::ClusterSettings::decode_stored(&state.settings);
+        if let Some(entry::ClusterSettings { extensions, .. }) = &stored_settings {
+            fault!(OwnExtensions, let extensions = &options.extensions.available());
+            options.extensions.set_enabled(extensions);
         }
         let page_bytes = anchor
             .pragma_query_value(None, "page_size", |row| row.get::<_, i64>(0))
@@ -171,7 +189,9 @@ impl DatabaseWriter {
         let committed = TransactionalState {
             row: state,
             settings: context.settings(),
+            time_zone: stored_settings.and_then(|settings| settings.time_zone).map(Arc::new),
         };
+        committed.share_time_zone(&options.time_zone);
         let mut writer = Self {
             cached_connection,
             context,
@@ -338,11 +358,29 @@ impl DatabaseWriter {
         if self.context.history.has_rolled_back_fts3() {
             reload_schema(engine, StatementFlags::SCHEMA)?;
         }
+        self.apply_committed_rules()?;
         self.context.history.begin_write_transaction();
         // Restoring the settings after the previous entry may have failed because the disk was full.
         self.restore_settings(self.committed.settings)?;
         engine.run_internal("BEGIN IMMEDIATE")?;
         Ok(self.committed.clone())
+    }
+
+    /// Makes the connection follow the cluster version and the time zone of the last commit.
+    pub(super) fn apply_committed_rules(&self) -> Result<(), Error> {
+        fault!(
+            OwnTimeZone,
+            return apply_rules(
+                self.engine(),
+                self.committed.row.version,
+                self.options.time_zone.get().as_ref()
+            )
+        );
+        apply_rules(
+            self.engine(),
+            self.committed.row.version,
+            self.committed.time_zone.as_ref(),
+        )
     }
 
     /// Records that SQLite has committed a transaction that ended with `state`.
@@ -358,6 +396,7 @@ impl DatabaseWriter {
             commit,
             state,
             published: Arc::clone(&self.published),
+            read_time_zone: self.options.time_zone.clone(),
             has_changed_schema: self.context.history.has_changed_schema(),
         })
     }
@@ -626,6 +665,12 @@ pub(crate) fn install_callbacks(
     } else {
         options.extensions.install_for_writes(connection, &random)?;
     }
+    connection::set_bug_fixes(connection, context.callbacks.version());
+    context.callbacks.time_zone.install(connection)?;
+    let callbacks = Arc::clone(&context.callbacks);
+    IntegerHook::RandomRowid
+        .install(connection, move |candidate| callbacks.choose_random_rowid(candidate))
+        .map_err(Error::sqlite("configure the writer"))?;
     functions::install_functions(connection, &context.callbacks)?;
     functions::install_build_functions(connection, &context.callbacks)
         .map_err(|error| disk::take_exhaustion_error_or("register the SQL functions", error))?;

@@ -515,7 +515,8 @@ fn describe_entry(entry: &Entry) -> EntryDescription {
             (transaction.clock_us, sql.join("; "))
         }
         Some(CommandAction::ChangeSettings(change)) if change.clock_us != 0 => {
-            (change.clock_us, "(the foreign_keys setting was changed)".to_owned())
+            let name = change.foreign_keys.map_or("time_zone", |_| "foreign_keys");
+            (change.clock_us, format!("(the {name} setting was changed)"))
         }
         Some(
             CommandAction::Settings(_)

@@ -17,6 +17,7 @@ use net::BoxFuture;
 use parking_lot::Mutex;
 use protocol::Position;
 use protocol::entry::{ClusterSettings, ExtensionId};
+use protocol::time_zone::TimeZone;
 use sqlite::{DatabaseStream, Dump, Generation, JournalMode, QueryCancelToken, SnapshotLimits};
 use tokio::time::Instant;
 use tracing::debug;
@@ -442,6 +443,8 @@ pub struct Revision {
     pub lineage: Lineage,
     /// Whether the cluster enforces foreign keys.
     pub foreign_keys: bool,
+    /// The cluster's time zone, or `None` before cluster version 9.
+    pub time_zone: Option<TimeZone>,
     /// Whether the cluster captures row changes.
     pub captures_changes: bool,
     /// The names of the enabled extensions.
@@ -495,6 +498,7 @@ impl Revision {
             cluster_id,
             lineage: settings.lineage.unwrap_or_default(),
             foreign_keys: settings.foreign_keys,
+            time_zone: settings.time_zone,
             captures_changes: settings.captures_changes,
             extensions: settings.extensions.into_iter().map(|it| it.name).collect(),
         }

@@ -18,7 +18,8 @@ use net::BoxFuture;
 use parking_lot::Mutex;
 use protocol::entry::{Author, Command, CommandAction, LoadChunk, LoadEntry, LoadFormat, UndoRecord};
 use protocol::history::RestoreRecord;
-use protocol::request::{IdempotencyKey, WriteReply};
+use protocol::request::{IdempotencyKey, SessionCounters, WriteReply};
+use protocol::version::ClusterVersion;
 use raft_log::Log;
 use sqlite::transfer::load::DatabaseUpload;
 use sqlite::transfer::staging::LoadFileGuard;
@@ -192,12 +193,20 @@ impl Loader {
             load::validate(&path, databases.options(), progress_callback)
         });
         match checked.await? {
-            Ok(_) => Ok(None),
+            Ok(file) => Ok(self.find_unsupported_content(&file)),
             // A concurrent request finished this load first and removed the file.
             Err(_) if !self.is_fully_staged(request).await? => Ok(None),
             Err(invalid @ sqlite::Error::InvalidDatabase(_)) => Ok(Some(invalid.to_string())),
             Err(error) => Err(error.into()),
         }
+    }
+
+    /// Returns why the cluster's version does not allow the valid `file`, if it does not.
+    fn find_unsupported_content(&self, file: &load::ValidatedFile) -> Option<String> {
+        let table = file.table_with_largest_rowid.as_ref()?;
+        (self.raft_node.state.applier.cluster_version() < ClusterVersion::V9).then(|| {
+            format!("table {table} has a row at rowid {}, which requires that every node runs Quorlite 0.4.0 or later; finish the upgrade first", i64::MAX)
+        })
     }
 
     /// Returns whether all chunks of a load are staged on this node.
@@ -226,6 +235,7 @@ impl Loader {
             key: request.key,
             restore: request.restore,
             undo: request.undo,
+            counters: request.counters,
         };
         let options = WriteOptions {
             execution_time_max: request.execution_time_max.unwrap_or(Duration::MAX),
@@ -259,6 +269,7 @@ impl Loader {
                     execution_time_max: None,
                     restore: None,
                     undo: None,
+                    counters: None,
                     author: None,
                     ignores_pause: false,
                 };
@@ -333,6 +344,7 @@ impl Loader {
                 execution_time_max: None,
                 restore: boot.restore,
                 undo: None,
+                counters: None,
                 author: boot.author,
                 ignores_pause: false,
             };
@@ -382,6 +394,8 @@ pub struct LoadRequest {
     pub restore: Option<Box<RestoreRecord>>,
     /// Set if the data is the script of an undo.
     pub undo: Option<UndoRecord>,
+    /// See [`LoadEntry::counters`].
+    pub counters: Option<SessionCounters>,
     /// The user who has requested the load.
     pub author: Option<Author>,
     /// Whether the load is executed even while writes are paused. All voters must then run the same version of SQLite.

@@ -227,7 +227,8 @@ impl Writer {
         timeout: Duration,
     ) -> BoxFuture<'_, Result<WriteReply, Error>> {
         Box::pin(async move {
-            let clock_us = change.foreign_keys.map_or(0, |_| self.shared.clock.now_us());
+            let is_restorable = change.foreign_keys.is_some() || change.time_zone.is_some();
+            let clock_us = if is_restorable { self.shared.clock.now_us() } else { 0 };
             let change = SettingsChange { clock_us, ..change };
             let command = Command::new(Some(CommandAction::ChangeSettings(change)));
             let reply = self.propose(command, timeout).await?;

@@ -196,7 +196,7 @@ struct WriteTimestamp {
 }
 
 /// Returns when an entry was proposed, in microseconds since the Unix epoch. Returns `None` unless the entry is a
-/// write, a transaction commit, a change of `foreign_keys`, or the final entry of a load that was not canceled. If the
+/// write, a transaction commit, a change of a restored setting, or the final entry of a load that was not canceled. If the
 /// entry is a write, its statements are neither decoded nor copied.
 pub(crate) fn decode_timestamp(body: &[u8]) -> io::Result<Option<i64>> {
     let Some((&KIND_COMMAND, command)) = body.split_first() else {

@@ -8,6 +8,7 @@ use std::path::Path;
 use bytes::Bytes;
 use protocol::entry::{LoadChunk, LoadFormat};
 use protocol::request::{ClientKey, IdempotencyKey, KeyOrigin, OutcomeKind, ReadLevel, WriteReply};
+use protocol::version::ClusterVersion;
 use sqlite::transfer::staging::staging_path;
 use sqlite::{JournalMode, QueryCancelToken};
 use store::error::MembershipError;
@@ -117,6 +118,7 @@ async fn finish_load(node: &Node, load_id: u64, bytes: &[u8], form: LoadFormat) 
         execution_time_max: None,
         restore: None,
         undo: None,
+        counters: None,
         author: None,
         ignores_pause: false,
     };
@@ -249,6 +251,32 @@ async fn loading_invalid_file_changes_nothing() {
         list_staged_files(&cluster, 0).is_empty().then_some(())
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn file_with_the_largest_rowid_needs_version_9() {
+    let source = Cluster::form(&["maker"]).await;
+    let maker = source.leader().await;
+    execute_ok(
+        &maker,
+        &["CREATE TABLE t(x); INSERT INTO t(rowid) VALUES(9223372036854775807)"],
+    )
+    .await;
+    let file = take_backup(&maker, backup::BackupKind::File(JournalMode::Wal));
+
+    let old = Cluster::form_with(&["a"], |config| config.cluster_version_max = ClusterVersion::V8).await;
+    let error = load_bytes(&old.leader().await, &file, LoadFormat::File).await.error;
+    assert!(error.expect("rejected").message.contains("finish the upgrade first"));
+
+    let cluster = Cluster::form(&["a", "b", "c"]).await;
+    let leader = cluster.leader().await;
+    wait_for("version 9", || {
+        (leader.cluster_version() >= ClusterVersion::V9).then_some(())
+    })
+    .await;
+    assert_eq!(load_bytes(&leader, &file, LoadFormat::File).await.error, None);
+    let reply = execute_ok(&leader, &["INSERT INTO t VALUES(1), (2), (3)"]).await;
+    cluster.assert_converged(reply.index).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -415,6 +443,7 @@ async fn retried_load_returns_its_original_reply() {
             execution_time_max: None,
             restore: None,
             undo: None,
+            counters: None,
             author: None,
             ignores_pause: false,
         };
@@ -453,6 +482,7 @@ async fn retry_of_invalid_load_with_same_idempotency_key_is_rejected_again() {
         execution_time_max: None,
         restore: None,
         undo: None,
+        counters: None,
         author: None,
         ignores_pause: false,
     };

@@ -545,6 +545,7 @@ fn sample_commands() -> impl Iterator<Item = Command> {
         key: None,
         restore: None,
         undo: None,
+        counters: None,
     };
     let actions = [
         None,
@@ -645,6 +646,7 @@ fn sample_settings() -> ClusterSettings {
         lineage: None,
         last_load_index: 0,
         pauses_writes: false,
+        time_zone: Some(protocol::time_zone::TimeZone::utc()),
     }
 }
 

@@ -98,6 +98,8 @@ pub enum Mutation {
     OwnForeignKeys,
     /// A node loads the extensions that it was started with instead of the cluster's enabled extensions (invariant D3).
     OwnExtensions,
+    /// A write uses the time zone of the node that applies it instead of the cluster's (invariant D3).
+    OwnTimeZone,
     /// Idempotency keys expire by wall-clock time, so a forward jump of the clock expires them early (invariant D9).
     AgeByClock,
     /// A transaction commits even if its statements return different results when they are replayed (invariant D3).
@@ -210,6 +212,7 @@ pub const MUTATION_NAMES: &[(&str, Mutation)] = &[
     ("age-by-clock", Mutation::AgeByClock),
     ("own-foreign-keys", Mutation::OwnForeignKeys),
     ("own-extensions", Mutation::OwnExtensions),
+    ("own-time-zone", Mutation::OwnTimeZone),
     ("no-result-comparison", Mutation::NoResultComparison),
     ("ignore-verdict", Mutation::IgnoreVerdict),
     ("no-final-confirmation", Mutation::NoFinalConfirmation),

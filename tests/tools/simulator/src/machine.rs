@@ -18,6 +18,7 @@ use cluster::SecretFile;
 use metrics::Registry;
 use mutation::Mutation;
 use parking_lot::Mutex;
+use protocol::time_zone::TimeZone;
 use raft_log::testing::MemDisk;
 use store::config::Config;
 use store::environment::crash_guard::CrashGuard;
@@ -37,6 +38,7 @@ use crate::disk::{ProcessDisk, copy_disk};
 use crate::files::{MachineFiles, ProcessFiles};
 use crate::front::Frontend;
 use crate::network::MachineId;
+use crate::plan::SimWorkload;
 use crate::poison::PoisonTrigger;
 use crate::process::{CrashKind, SimProcess};
 use crate::release::InstalledRelease;
@@ -707,6 +709,15 @@ impl Machine {
         config.extensions = world
             .plan
             .extensions(world.fault_phase_elapsed().min(world.plan.fault_phase));
+        config.cluster_version_max = world.plan.cluster_version_max(world.fault_phase_elapsed());
+        // The oracle's plain SQLite has no zone.
+        if world.plan.workload == SimWorkload::Mixed {
+            config.time_zone = TimeZone {
+                name: self.name.clone(),
+                period_starts_s: vec![0],
+                period_offsets_s: vec![3600 * (self.id as i32 + 1)],
+            };
+        }
         config.snapshot_entries = world.plan.snapshot_entries;
         // Most runs retain nothing for absent members, so that database transfers stay frequent.
         if world.plan.seed % 4 != 3 {
@@ -744,6 +755,7 @@ impl Machine {
             retained_changes.check_after_restart(world, &process.name, &node);
         }
         monitor::observe_process(world, &running);
+        let version_at_start = node.cluster_version();
         self.running.send_replace(Some(running.clone()));
         tokio::select! {
             biased;
@@ -767,6 +779,9 @@ impl Machine {
             },
         }
         monitor::observe_process(world, &running);
+        if version_at_start < node.cluster_version() && world.plan.upgrades_cluster() {
+            world.counts.add("nodes that reached a new cluster version");
+        }
         Some(node)
     }
 

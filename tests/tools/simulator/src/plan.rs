@@ -8,6 +8,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use mutation::Mutation;
+use protocol::version::ClusterVersion;
 use store::{BuiltIn, LocalExtension};
 
 use crate::arguments::Switch;
@@ -214,6 +215,9 @@ const FAULT_PHASE: Duration = Duration::from_secs(60);
 /// and pick up the new set.
 const EXTENSION_CHANGE_INTERVAL: Duration = Duration::from_secs(15);
 
+/// How long after the start of the fault phase the newest release is installed, if the run upgrades the cluster.
+const UPGRADE_DELAY: Duration = Duration::from_secs(8);
+
 /// An interval that is longer than any run, used to disable a periodic task.
 const DISABLED_INTERVAL_MS: u64 = 3_600_000;
 
@@ -394,6 +398,21 @@ impl SimPlan {
             SimWorkload::Mixed => all.copied().map(LocalExtension::BuiltIn).collect(),
             SimWorkload::Oracle => Vec::new(),
         }
+    }
+
+    /// Returns the newest cluster version of a process that starts `elapsed` after the start of the fault phase. In some
+    /// runs, the faults thus perform a rolling upgrade.
+    pub fn cluster_version_max(&self, elapsed: Duration) -> ClusterVersion {
+        if self.upgrades_cluster() && elapsed < UPGRADE_DELAY {
+            ClusterVersion::OLDEST
+        } else {
+            ClusterVersion::NEWEST
+        }
+    }
+
+    /// Returns whether the cluster begins with the oldest version.
+    pub fn upgrades_cluster(&self) -> bool {
+        self.has_all_safeguards && self.workload == SimWorkload::Mixed && self.seed % 3 == 1
     }
 
     /// Returns whether the run injects writes whose results differ between nodes.
@@ -655,6 +674,7 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         | Mutation::DeferredForeignKey
         | Mutation::OwnForeignKeys
         | Mutation::OwnExtensions
+        | Mutation::OwnTimeZone
         | Mutation::LocalRandom
         | Mutation::LocalClock
         | Mutation::NoResultComparison

@@ -275,6 +275,7 @@ fn detects_the_remaining_mutations() {
         "ignore-failed-flush",
         "local-random",
         "local-clock",
+        "own-time-zone",
         "forget-key",
         "reuse-node-id",
         "keep-identity",

@@ -322,7 +322,6 @@ fn scripts_trigger_the_expected_errors() {
         "UNIQUE",
         "no such table",
         "TEMP views",
-        "rowid 9223372036854775807",
         "cannot VACUUM",
         "BEGIN without COMMIT",
         "no transaction is active",

@@ -62,6 +62,7 @@ fn membership_and_settings_are_stored_and_survive_a_restart() {
         lineage: None,
         last_load_index: 0,
         pauses_writes: false,
+        time_zone: None,
     };
     let membership = Bytes::from_static(b"members");
     let replies = fixture.applier().apply(&[

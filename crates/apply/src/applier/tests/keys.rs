@@ -326,6 +326,22 @@ fn clock_jumps_do_not_expire_keys() {
 }
 
 #[test]
+fn expired_key_that_is_still_stored_is_rejected() {
+    let key = ClientKey {
+        age_max_us: 300 * SECOND_US as u64,
+        ..client_key("k")
+    };
+    let mut fixture = fixture_with_table();
+    let first = fixture.apply_write(keyed_write_at(0, key.clone()));
+    assert_eq!(fixture.apply_write(keyed_write_at(299, key.clone())).index, first.index);
+    assert_eq!(
+        error_code(&fixture.apply_write(keyed_write_at(301, key))),
+        "key_expired"
+    );
+    assert_eq!(fixture.query_value("SELECT count(*) FROM t"), "Integer(1)");
+}
+
+#[test]
 fn write_first_sent_before_the_oldest_key_is_rejected() {
     let mut fixture = fixture_with_table();
     let sent = |second: i64| START_US + second * SECOND_US;

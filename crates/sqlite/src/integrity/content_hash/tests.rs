@@ -411,7 +411,8 @@ fn frozen_format_of_hashes_and_ranges() {
          CREATE TABLE c(v); INSERT INTO c VALUES(1);",
     );
     fixture.execute_sql(
-        "UPDATE sqlite_quorlite SET term=1, idx=2, effect=3, clock_us=4, last_rowid=5, changes=6, total_changes=7;
+        "UPDATE sqlite_quorlite SET format=8;
+         UPDATE sqlite_quorlite SET term=1, idx=2, effect=3, clock_us=4, last_rowid=5, changes=6, total_changes=7;
          INSERT INTO sqlite_quorlite_keys VALUES(1, x'02', 3, 4, 5, 6);
          INSERT INTO sqlite_quorlite_replies VALUES(7, 8, x'09');
          INSERT INTO sqlite_quorlite_windows VALUES(10, 11, 12, 13, x'14');

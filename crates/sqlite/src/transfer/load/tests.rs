@@ -395,20 +395,29 @@ fn table_that_hides_a_table_valued_function_is_rejected() {
 }
 
 #[test]
-fn row_with_maximum_rowid_is_rejected() {
-    let mut fixture = Fixture::new();
-    let file =
-        fixture.make_file("CREATE TABLE \"a b\"(rowid, x); INSERT INTO \"a b\"(_rowid_) VALUES(9223372036854775807)");
-    assert!(
-        fixture
-            .expect_rejection(&file)
-            .starts_with("table \"a b\" has a row at rowid 9223372036854775807")
-    );
-    let file = fixture.make_file(
-        "CREATE TABLE t(x); INSERT INTO t(rowid) VALUES(9223372036854775806);
-         CREATE TABLE \"a b\"(id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO \"a b\" VALUES(9223372036854775807)",
-    );
-    fixture.load_and_switch(&file).unwrap();
+fn table_that_needs_random_rowids_is_reported() {
+    for (sql, expected) in [
+        (
+            "CREATE TABLE \"a b\"(rowid, x); INSERT INTO \"a b\"(_rowid_) VALUES(9223372036854775807)",
+            Some("a b"),
+        ),
+        (
+            "CREATE TABLE t(x); INSERT INTO t(rowid) VALUES(9223372036854775806)",
+            None,
+        ),
+        (
+            "CREATE TABLE t(id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t VALUES(9223372036854775807)",
+            None,
+        ),
+    ] {
+        let fixture = Fixture::new();
+        let file = fixture.make_file(sql);
+        let pending = fixture.generations.begin_generation().unwrap();
+        let mut upload = DatabaseUpload::new(pending.database()).unwrap();
+        upload.write(&file).unwrap();
+        let validated = upload.finish(&fixture.options, || true).unwrap();
+        assert_eq!(validated.table_with_largest_rowid.as_deref(), expected, "{sql}");
+    }
 }
 
 #[test]

@@ -21,7 +21,7 @@ use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, SqlError, to_sql_error};
 use crate::schema::identifier::quote_identifier;
 use crate::schema::objects::{
-    ObjectKind, SELECT_STORED_COLUMNS, SchemaObject, contains_name, find_content_table, query_names, unquote_name,
+    ObjectKind, SELECT_STORED_COLUMNS, SchemaObject, contains_name, find_content_table, query_names,
 };
 
 /// Messages about a table restore; see the fields of the same names in its plan.
@@ -249,8 +249,9 @@ fn describe_new_failures(before: &CompiledSchema<'_>, after: &CompiledSchema<'_>
 fn list_dependent_views(schema: &[SchemaObject], tables: &[String]) -> Vec<String> {
     let mut sources = tables.to_vec();
     let mut views: Vec<&SchemaObject> = schema.iter().filter(|it| it.kind == ObjectKind::View).collect();
-    let mentions_any =
-        |sql: &str, names: &[String]| sql_syntax::tokenize(sql).any(|token| contains_name(names, &unquote_name(token)));
+    let mentions_any = |sql: &str, names: &[String]| {
+        sql_syntax::tokenize(sql).any(|token| contains_name(names, &sql_syntax::unescape_name(token)))
+    };
     while let Some(position) = views.iter().position(|view| mentions_any(&view.sql, &sources)) {
         sources.push(views.swap_remove(position).name.clone());
     }

@@ -27,14 +27,16 @@ const SELECT_STORED_TABLES: &str =
 /// # Errors
 ///
 /// Returns [`Error::Unrepeatable`] if one of them is unusable.
-pub(crate) fn check_shadow_tables(
+pub(crate) fn check_shadow_tables<'n>(
     engine: Engine<'_>,
-    names: &[String],
+    names: impl Iterator<Item = &'n String>,
     options: &DatabaseOptions,
 ) -> Result<(), Error> {
     let tables = read_table_definitions(engine, StatementFlags::default())?;
-    for name in names.iter().filter(|name| engine.context.schema.is_virtual_table(name)) {
-        let Some(definition) = tables.get(name) else { continue };
+    for name in names.filter(|name| engine.context.schema.is_virtual_table(name)) {
+        let Some((name, definition)) = tables.iter().find(|(table, _)| table.eq_ignore_ascii_case(name)) else {
+            continue;
+        };
         let Some(required) = list_required_tables(name, definition, options)? else {
             continue;
         };

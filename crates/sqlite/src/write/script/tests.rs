@@ -19,6 +19,8 @@ use crate::write::statement::unit::SavepointPolicy;
 use crate::write::transaction::WriteTransaction;
 use crate::write::writer::DatabaseWriter;
 
+mod refill;
+
 const NOT_A_VIRTUAL_TABLE: &str = "only virtual table definitions can be inserted into sqlite_schema";
 
 struct Fixture {
@@ -46,7 +48,10 @@ impl Fixture {
     fn load_with(&mut self, text: &str, options: EntryOptions) -> String {
         let mut transaction = WriteTransaction::begin(&mut self.writer).unwrap();
         let scope = transaction.begin_entry(options);
-        let executed = match transaction.run_script(&mut text.as_bytes(), 1_000_000, 7).unwrap() {
+        let executed = match transaction
+            .run_script(&mut text.as_bytes(), 1_000_000, 7, Default::default())
+            .unwrap()
+        {
             ScriptOutcome::Done(executed) => executed,
             ScriptOutcome::RolledBack(executed) => {
                 transaction.rollback().unwrap();
@@ -206,7 +211,7 @@ fn dump_returns_the_result_of_its_last_statement() {
     let mut db = Fixture::new();
     assert_eq!(db.load("CREATE TABLE t(a); INSERT INTO t VALUES(1), (2)"), "2/2");
     assert_eq!(db.load("INSERT INTO t VALUES(3); -- done"), "0/0");
-    assert_eq!(db.load("SELECT 1; UPDATE t SET a=a+1;\n"), "3/3");
+    assert_eq!(db.load("SELECT 1; UPDATE t SET a=a+1;\n"), "0/3");
     assert_eq!(db.load(" ;; \n"), "nothing");
 }
 
@@ -300,7 +305,7 @@ fn leader_rejects_a_virtual_table_without_its_shadow_tables() {
         let mut transaction = WriteTransaction::begin(&mut db.writer).unwrap();
         let _scope = transaction.begin_entry(tentative);
         let error = transaction
-            .run_script(&mut dump.as_bytes(), 1_000_000, 7)
+            .run_script(&mut dump.as_bytes(), 1_000_000, 7, Default::default())
             .err()
             .expect(&dump);
         assert!(error.to_string().contains(expected), "{error}");
@@ -495,7 +500,10 @@ fn dump_with_invalid_utf8_is_rejected() {
     let mut db = Fixture::new();
     let mut transaction = WriteTransaction::begin(&mut db.writer).unwrap();
     let text = b"CREATE TABLE t(a); \x1f\x8b\x08\xff";
-    let ScriptOutcome::Done(executed) = transaction.run_script(&mut text.as_slice(), 0, 0).unwrap() else {
+    let ScriptOutcome::Done(executed) = transaction
+        .run_script(&mut text.as_slice(), 0, 0, Default::default())
+        .unwrap()
+    else {
         panic!("the transaction should still be open");
     };
     assert_eq!(format_reply(&executed.reply), "string field contains invalid UTF-8");

@@ -6,19 +6,21 @@
 //! | Statement | What the authorizer reports | Correction |
 //! | --- | --- | --- |
 //! | `ANALYZE` of a view | only a DELETE from `sqlite_stat1` | [`correct_flags`] |
-//! | a write to a table with `CHECK(changes() < 5)` | no function | [`has_stale_change_count`] |
+//! | a write to a table with `CHECK(changes() < 5)` | no function | [`clear_history`] |
 //! | a write to a table with `CHECK(sqlite_version() > '3')` | no function | [`guard_write`] |
 //! | `INSERT INTO fts(fts) VALUES('automerge=2')`, which creates a table | only an INSERT | [`reload_after_hidden_change`] |
 
 use std::sync::atomic::Ordering::Relaxed;
 
+use protocol::version::ClusterVersion;
+
 use crate::callbacks::state::WriteGuard;
 use crate::error::Error;
+use crate::ffi::connection;
 use crate::ffi::statement::SqlError;
 use crate::write::ddl::capture::flush_virtual_tables;
 use crate::write::ddl::reload::reload_schema;
 use crate::write::engine::Engine;
-use crate::write::engine::authorizer_state::WriterMode;
 use crate::write::engine::properties::{StatementFlags, StatementProperties};
 
 const UNREPEATABLE_CHECK_MESSAGE: &str = "ALTER TABLE cannot add a CHECK constraint that calls random(), changes(), sqlite_version() or a similar \
@@ -51,25 +53,19 @@ pub(super) fn correct_flags(flags: StatementFlags, sql: &str) -> Result<Statemen
     Ok(flags)
 }
 
-/// Returns whether a statement could observe a `changes()` that an unrelated statement has left on the connection. A
-/// CHECK constraint, or a view that a virtual table reads, can call that function without the authorizer.
-fn has_stale_change_count(engine: Engine<'_>, info: StatementProperties, changes: i64) -> bool {
-    let has_hidden_calls = !info.is_read || info.flags.contains(StatementFlags::VIRTUAL);
-    has_hidden_calls
-        && ![0, changes].contains(&engine.changes())
-        && engine.context.authorizer.mode() != WriterMode::ReadOnlyTransaction
-}
-
-/// Removes what earlier statements have left on the connection, before the statement with `info` runs.
-/// `changes` is the session's value of `changes()`.
-pub(super) fn clear_history(engine: Engine<'_>, info: StatementProperties, changes: i64) -> Result<(), SqlError> {
-    engine.context.callbacks.changes.store(changes, Relaxed);
+/// Removes what earlier statements have left on the connection, before the next one runs. `changes` is the session's
+/// value of `changes()`.
+pub(super) fn clear_history(engine: Engine<'_>, changes: i64) {
+    let callbacks = &engine.context.callbacks;
+    connection::set_changes(engine.connection(), changes);
+    let instead_of_zero = if callbacks.version() >= ClusterVersion::V9 {
+        0
+    } else {
+        changes
+    };
+    callbacks.changes_instead_of_zero.store(instead_of_zero, Relaxed);
     // ALTER COLUMN is not prepared, which would have cleared the reason.
     engine.context.authorizer.take_denial_reason();
-    if has_stale_change_count(engine, info, changes) {
-        engine.reset_change_count()?;
-    }
-    Ok(())
 }
 
 /// Makes the functions and PRAGMAs that describe the build fail until the guard is dropped, unless `info` is a read.

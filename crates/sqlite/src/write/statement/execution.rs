@@ -1,7 +1,5 @@
 //! Binds one prepared statement, steps it to completion, and collects its rows and counters.
 
-use std::sync::atomic::Ordering::Relaxed;
-
 use protocol::request::{OutcomeKind, RequestKind, ResultSet};
 
 use crate::connection::values::Bindings;
@@ -66,15 +64,10 @@ impl StatementExecution<'_, '_> {
         statement: &mut CachedStatement<'_>,
         bindings: &mut Bindings<'_>,
     ) -> Result<ExecutedStatement, SqlError> {
-        let engine = self.engine;
         let flags = self.info.flags;
         if flags.contains(StatementFlags::FTS_RANK) && flags.intersects(StatementFlags::DML | StatementFlags::SCHEMA) {
             return Err(SqlError::new(FTS_RANK_IN_WRITE_MESSAGE));
         }
-        if flags.contains(StatementFlags::READS_CHANGE_COUNT) {
-            engine.reset_change_count()?;
-        }
-        engine.context.callbacks.changes.store(self.counters.changes(), Relaxed);
         let is_dml =
             flags.contains(StatementFlags::DML) && !flags.contains(StatementFlags::SCHEMA) && !self.info.is_explain;
         let has_columns = statement.column_count() > 0;

@@ -339,8 +339,8 @@ impl<'a> StatementRunner<'a> {
         Ok(executed)
     }
 
-    /// Records the statement that is about to run, and removes what earlier statements have left on the connection. The
-    /// inner error is the statement's.
+    /// Records the statement that is about to run, and writes out what earlier statements have buffered, if necessary.
+    /// The inner error is the statement's.
     fn prepare_connection(&mut self, info: StatementProperties) -> Result<Result<(), SqlError>, Error> {
         let engine = self.engine;
         self.session.add_flags(info.flags);
@@ -362,7 +362,7 @@ impl<'a> StatementRunner<'a> {
         {
             return Ok(Err(error));
         }
-        Ok(determinism::clear_history(engine, info, self.counters.changes()))
+        Ok(Ok(()))
     }
 
     fn execute_program(
@@ -375,6 +375,7 @@ impl<'a> StatementRunner<'a> {
         // A schema change may have to rewrite rows that exceed the normal length limit.
         let may_rewrite_rows = info.flags.contains(StatementFlags::MAY_REWRITE_ROWS);
         let _length_guard = may_rewrite_rows.then(|| engine.allow_long_values()).transpose()?;
+        determinism::clear_history(engine, self.counters.changes());
         let _write_guard = determinism::guard_write(engine, info);
         Ok(match program {
             Program::Empty => ExecutedStatement::empty(),

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use protocol::request::{OutcomeKind, RequestKind, ResultSet, Statement, Value, WriteReply, WriteRequest};
+use protocol::version::ClusterVersion;
 
 use super::DatabaseWriter;
 use crate::connection::open::DatabaseOptions;
@@ -26,6 +27,7 @@ mod handles;
 mod hidden_tables;
 mod history;
 mod interrupts;
+mod largest_rowid;
 mod pending_commits;
 mod replies;
 mod restrictions;
@@ -33,6 +35,7 @@ mod row_hashes;
 mod schema_updates;
 mod settings;
 mod temp_tables;
+mod time_zone;
 mod wal_floor;
 mod wal_writes;
 
@@ -83,6 +86,13 @@ impl Fixture {
         let dir = DatabaseDir::new();
         let writer = DatabaseWriter::open(&dir.path().join("db.sqlite"), &options).unwrap();
         Self { writer, dir, options }
+    }
+
+    fn with_version(version: ClusterVersion) -> Self {
+        Self::with_options(DatabaseOptions {
+            initial_version: Some(version),
+            ..DatabaseOptions::default()
+        })
     }
 
     fn with_limits(limits: SqlLimits) -> Self {

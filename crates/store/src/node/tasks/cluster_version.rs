@@ -71,9 +71,10 @@ impl VersionUpgrade {
             return;
         }
         let version = self.target.number();
+        let time_zone = self.writer.initial_settings().time_zone.clone();
         let command = Command {
             version,
-            ..Command::new(Some(CommandAction::RaiseVersion(RaiseVersion {})))
+            ..Command::new(Some(CommandAction::RaiseVersion(RaiseVersion { time_zone })))
         };
         match self.writer.propose(command, self.timeout).await {
             Ok(_) if !round.offline_replicas.is_empty() => warn!(

@@ -293,6 +293,7 @@ impl LoadData {
             execution_time_max: None,
             restore: None,
             undo: None,
+            counters: None,
             author: None,
             ignores_pause: false,
         };

@@ -585,7 +585,7 @@ fn starts_with_keyword(sql: &str, words: &[&str]) -> bool {
 
 fn is_forbidden(sql: &str) -> bool {
     let head = sql.trim_start().to_ascii_uppercase();
-    FORBIDDEN_PREFIXES.iter().any(|prefix| head.starts_with(prefix)) || sql.contains("9223372036854775807")
+    FORBIDDEN_PREFIXES.iter().any(|prefix| head.starts_with(prefix))
 }
 
 /// Returns whether any text follows the first semicolon. A CREATE TRIGGER statement also matches. That is harmless,

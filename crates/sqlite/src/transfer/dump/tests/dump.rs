@@ -488,7 +488,9 @@ fn loading_a_dump_reproduces_the_content() {
     let mut writer = DatabaseWriter::open(&generations.current().database(), &DatabaseOptions::default()).unwrap();
     let mut transaction = WriteTransaction::begin(&mut writer).unwrap();
     let text = fixture.dump(&[]);
-    let result = transaction.run_script(&mut text.as_bytes(), 0, 0).unwrap();
+    let result = transaction
+        .run_script(&mut text.as_bytes(), 0, 0, Default::default())
+        .unwrap();
     assert!(matches!(result, ScriptOutcome::Done(_)));
     transaction.commit_and_publish().unwrap().unwrap();
     assert_eq!(hash_content(&generations), hash_content(&fixture.generations));

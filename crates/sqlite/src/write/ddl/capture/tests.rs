@@ -388,7 +388,9 @@ fn layout_of_a_full_text_index_is_not_captured() {
         VALUES('table','d','d',0,'CREATE VIRTUAL TABLE d USING fts5(a)');
         CREATE TABLE d_data(id INTEGER PRIMARY KEY, block BLOB); INSERT INTO d_data VALUES(1, x'');";
     let mut transaction = WriteTransaction::begin(&mut db.writer).unwrap();
-    transaction.run_script(&mut dump.as_bytes(), 1, 7).unwrap();
+    transaction
+        .run_script(&mut dump.as_bytes(), 1, 7, Default::default())
+        .unwrap();
     transaction.commit_and_publish().unwrap().unwrap();
     let statements = [
         "CREATE VIRTUAL TABLE f USING fts5(a, content='', columnsize=0); INSERT INTO f(rowid, a) VALUES(1, 'one')",

@@ -29,16 +29,6 @@ fn duplicate_column_names_get_the_same_suffixes() {
 }
 
 #[test]
-fn failed_insert_after_the_largest_rowid_leaves_the_same_state() {
-    let results = run_on_two_replicas(&[
-        "CREATE TABLE t(id INTEGER PRIMARY KEY)",
-        "INSERT INTO t VALUES(9223372036854775807), (NULL), (NULL)",
-        "SELECT last_insert_rowid()",
-    ]);
-    assert!(results[1].contains("is not allowed"), "{results:?}");
-}
-
-#[test]
 fn locale_values_are_the_same() {
     let results = run_on_two_replicas(&[
         "SELECT hex(fts5_locale('en', 'word'))",

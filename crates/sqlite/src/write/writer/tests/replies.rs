@@ -1,6 +1,7 @@
 //! Tests the contents of write replies: counters, rows, errors and atomicity.
 
 use protocol::request::{Parameter, RequestKind, RowCondition, Statement, Value};
+use protocol::version::ClusterVersion;
 
 use super::{Fixture, format_reply, make_write_request, query_with_plain_sqlite};
 use crate::connection::open::DatabaseOptions;
@@ -422,4 +423,26 @@ fn single_atomic_statement_keeps_no_rows_after_or_fail() {
     assert_eq!(db.request(count), db.request("SELECT 0 AS n"));
     assert!(db.execute(insert).contains("UNIQUE"));
     assert_eq!(db.request(count), db.request("SELECT 1 AS n"));
+}
+
+#[test]
+fn changes_in_a_trigger_counts_the_previous_statement() {
+    // Version 8 returns the count from before the triggering statement instead of 0.
+    for (version, expected) in [(ClusterVersion::V8, "a=1"), (ClusterVersion::V9, "a=1 b=2 c=1")] {
+        let mut db = Fixture::with_version(version);
+        db.execute(
+            "CREATE TABLE visit(page); CREATE TABLE total(page PRIMARY KEY, n);
+             CREATE TRIGGER counted AFTER INSERT ON visit BEGIN
+               UPDATE total SET n = n + 1 WHERE page = new.page;
+               INSERT INTO total SELECT new.page, 1 WHERE changes() = 0;
+             END",
+        );
+        for page in ["a", "b", "c", "b"] {
+            db.execute(&format!("INSERT INTO visit VALUES('{page}')"));
+        }
+        assert_eq!(
+            db.request("SELECT group_concat(page || '=' || n, ' ') AS totals FROM total"),
+            format!("[totals: {expected}]")
+        );
+    }
 }

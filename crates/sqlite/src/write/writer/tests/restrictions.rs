@@ -104,43 +104,6 @@ fn connection_local_and_external_operations_are_rejected() {
     );
 }
 
-#[test]
-fn maximum_rowid_is_rejected() {
-    let mut db = Fixture::new();
-    db.execute("CREATE TABLE t(a INTEGER PRIMARY KEY, b)");
-    db.execute("INSERT INTO t VALUES(1, 1)");
-    let rejected = "!rowid 9223372036854775807 is not allowed, because SQLite would pick subsequent rowids at random";
-    assert_eq!(db.execute("INSERT INTO t VALUES(9223372036854775807, 2)"), rejected);
-    assert_eq!(db.execute("UPDATE t SET a=9223372036854775807"), rejected);
-    assert_eq!(db.request("SELECT a FROM t"), "[a: 1]");
-}
-
-#[test]
-fn maximum_rowid_is_allowed_only_with_autoincrement() {
-    let mut db = Fixture::new();
-    db.execute("CREATE TABLE t(a INTEGER PRIMARY KEY AUTOINCREMENT, rowid)");
-    db.execute("CREATE TABLE plain(a INTEGER PRIMARY KEY, rowid)");
-    db.execute("INSERT INTO t VALUES(9223372036854775807, 1)");
-    assert_eq!(db.request("SELECT a FROM t"), "[a: 9223372036854775807]");
-
-    // The next rowid does not exist. Only that statement fails.
-    assert_eq!(db.execute("INSERT INTO t VALUES(NULL, 2)"), "!database or disk is full");
-    db.execute("INSERT INTO t VALUES(5, 3)");
-    assert_eq!(db.request("SELECT count(*) AS n FROM t"), "[n: 2]");
-
-    for sql in [
-        "INSERT INTO plain SELECT * FROM t",
-        "INSERT INTO plain VALUES(9223372036854775807, 1); ALTER TABLE plain RENAME TO old; ALTER TABLE t RENAME TO plain",
-        "CREATE TEMP TABLE t(a INTEGER PRIMARY KEY); INSERT INTO temp.t VALUES(9223372036854775807)",
-    ] {
-        let result = db.execute(sql);
-        assert!(
-            result.starts_with("!rowid 9223372036854775807 is not allowed"),
-            "{sql}: {result}"
-        );
-    }
-}
-
 const INFINITE_CTE: &str = "WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x+1 FROM c)";
 
 #[test]

@@ -82,7 +82,10 @@ impl Fixture {
     /// Loads `dump`, and returns the formatted result.
     fn load(&mut self, dump: &str) -> String {
         let mut transaction = WriteTransaction::begin(&mut self.writer).unwrap();
-        let ScriptOutcome::Done(executed) = transaction.run_script(&mut dump.as_bytes(), 1, 7).unwrap() else {
+        let ScriptOutcome::Done(executed) = transaction
+            .run_script(&mut dump.as_bytes(), 1, 7, Default::default())
+            .unwrap()
+        else {
             panic!("the transaction was rolled back");
         };
         transaction.commit_and_publish().unwrap().unwrap();
