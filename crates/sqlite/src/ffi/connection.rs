@@ -524,6 +524,12 @@ pub(crate) fn hide(connection: &Connection, subject: Hideable) -> rusqlite::Resu
     set_mark(connection, subject.key())
 }
 
+/// Makes a read-only connection keep the CHECK constraints when it next loads the schema; see `reader-checks.patch`.
+/// Fails only if memory runs out.
+pub(crate) fn load_check_constraints(connection: &Connection) -> rusqlite::Result<()> {
+    set_mark(connection, c"quorlite_load_checks")
+}
+
 /// Gives `connection` client data with the name `key`.
 fn set_mark(connection: &Connection, key: &'static CStr) -> rusqlite::Result<()> {
     let key = key.as_ptr();

@@ -624,7 +624,8 @@ impl Reader {
             drop(prepared);
             // In an integrity check, FTS5 would compare the table with the index structure that it cached during an
             // earlier query, and report a false mismatch. Reset the schema, which disconnects all virtual tables and
-            // discards that cache.
+            // discards that cache. The new schema includes the CHECK constraints, which no other query needs.
+            connection::load_check_constraints(self.connection()).map_err(to_sql_error)?;
             self.schema_version.set(None);
             let reset = || self.connection().execute_batch("PRAGMA writable_schema=RESET");
             self.authorizer.bypass(reset).map_err(to_sql_error)?;

@@ -11,6 +11,7 @@ use store::{Error, Node};
 use crate::client::is_definite_rejection;
 use crate::machine::RunningNode;
 use crate::network::MachineId;
+use crate::oracle::contents::INTEGRITY_SQL;
 use crate::oracle::grammar::{GeneratedRequest, Grouping};
 use crate::oracle::{ContentSample, DatabaseContents, node_query};
 use crate::rng::SeededRng;
@@ -293,7 +294,11 @@ async fn run_transaction(node: &Node, request: &GeneratedRequest, key: Idempoten
 pub fn read_database_contents(running: &RunningNode) -> Result<Option<ContentSample>, String> {
     // All of these queries see the same state, because log entries are applied on this same thread and the queries
     // never yield.
-    let mut run_query = |query: &str| node_query::query_rows(&running.node, query);
+    let mut run_query = |query: &str| match query {
+        // The reference database ignores CHECK constraints too.
+        INTEGRITY_SQL => node_query::query_rows(&running.node, &format!("PRAGMA ignore_check_constraints=ON; {query}")),
+        _ => node_query::query_rows(&running.node, query),
+    };
     let index = run_query(APPLIED_INDEX_SQL)?;
     let contents = DatabaseContents::read(&mut run_query)?;
     let value = index.first().and_then(|row| row.cells.first()?.value.clone());

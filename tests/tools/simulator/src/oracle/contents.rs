@@ -19,7 +19,7 @@ const SCHEMA_SQL: &str = "SELECT type, name, tbl_name, sql FROM sqlite_schema WH
 const LIST_TABLES_SQL: &str = "SELECT name, wr FROM pragma_table_list WHERE schema = 'main' AND type IN ('table', 'shadow', 'virtual') \
                       AND name NOT LIKE 'sqlite\\_quorlite%' ESCAPE '\\' AND name NOT IN ('sqlite_schema') ORDER BY name";
 /// Checks each table separately and sorts the problems, because SQLite's order of tables depends on their number.
-const INTEGRITY_SQL: &str = "SELECT t.name, c.* FROM pragma_table_list AS t, pragma_integrity_check(t.name) AS c \
+pub const INTEGRITY_SQL: &str = "SELECT t.name, c.* FROM pragma_table_list AS t, pragma_integrity_check(t.name) AS c \
      WHERE t.schema = 'main' AND t.type = 'table' AND t.name NOT LIKE 'sqlite%' AND c.integrity_check <> 'ok' \
      ORDER BY 1, 2";
 const SETTINGS_PRAGMAS: &[&str] = &["PRAGMA user_version", "PRAGMA application_id"];

@@ -430,7 +430,7 @@ impl ReferenceDatabase {
 
     /// Reads the full content, for a comparison with a node's.
     pub fn read_contents(&self) -> Result<DatabaseContents, String> {
-        // A node reads through a read-only connection, on which `integrity_check` does not evaluate CHECK constraints.
+        // A CHECK constraint can raise an error for a row that was stored without it, which would end the check.
         self.execute_ignoring_errors("PRAGMA ignore_check_constraints=ON");
         let contents = DatabaseContents::read(&mut |sql| self.query(sql));
         self.execute_ignoring_errors("PRAGMA ignore_check_constraints=OFF");

@@ -57,6 +57,25 @@ fn integrity_check_passes_after_a_write_to_a_full_text_table() {
 }
 
 #[test]
+fn integrity_check_tests_check_constraints() {
+    let fixture = Fixture::new();
+    let sql = "CREATE TABLE stock(n CHECK(n >= 0)); PRAGMA ignore_check_constraints=ON; INSERT INTO stock VALUES(-5)";
+    fixture.writer.execute_batch(sql).unwrap();
+    for check in [
+        "PRAGMA integrity_check",
+        "PRAGMA quick_check(stock)",
+        "SELECT * FROM pragma_integrity_check",
+    ] {
+        let mut reader = fixture.open_reader();
+        assert_eq!(query(&mut reader, "SELECT n FROM stock"), "-5|.");
+        assert_eq!(query(&mut reader, check), "CHECK constraint failed in stock|.");
+        let statements = ["PRAGMA ignore_check_constraints=ON", check].map(Statement::new);
+        let lines = run_query(&mut reader, &statements, &QueryOptions::default());
+        assert_eq!(lines[3], "ok", "{check}");
+    }
+}
+
+#[test]
 fn connection_setting_applies_to_the_rest_of_the_query() {
     let fixture = Fixture::new();
     let statements = ["PRAGMA foreign_keys=ON", "PRAGMA foreign_keys"].map(Statement::new);
