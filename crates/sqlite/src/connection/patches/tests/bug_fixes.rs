@@ -7,6 +7,7 @@ use rusqlite::types::ValueRef;
 use crate::connection::extensions::{BuiltIn, Extensions, LocalExtension};
 use crate::error;
 use crate::ffi::connection::set_bug_fixes;
+use crate::integrity::pages::{CheckDepth, check_integrity};
 
 const BUGS: &str = include_str!("../../../../../../tests/fixtures/sqlite-bugs.sql");
 const MEMORY_ERRORS: &str = include_str!("../../../../../../tests/fixtures/sqlite-memory-errors.sql");
@@ -66,6 +67,28 @@ fn version_9_gives_the_right_results() {
     for script in [BUGS, MEMORY_ERRORS] {
         check_script(&open_connection(ClusterVersion::V9, "UTF-8"), script, "-- version 9: ");
     }
+}
+
+#[test]
+fn verification_finds_the_corruption_from_version_8_until_it_is_repaired() {
+    let mut corrupting_cases = 0;
+    for case in BUGS.split("\n\n") {
+        let Some((writes, repair)) = case.split_once("PRAGMA integrity_check") else {
+            continue;
+        };
+        let connection = open_connection(ClusterVersion::V8, "UTF-8");
+        let is_intact = || {
+            let report = check_integrity(&connection, CheckDepth::Indexes, 1).unwrap();
+            report.corruption.is_empty()
+        };
+        connection.execute_batch(writes).unwrap();
+        set_bug_fixes(&connection, ClusterVersion::V9);
+        assert!(!is_intact(), "{case}");
+        connection.execute_batch(repair.split_once(';').unwrap().1).unwrap();
+        assert!(is_intact(), "{case}");
+        corrupting_cases += 1;
+    }
+    assert_eq!(corrupting_cases, 4);
 }
 
 #[test]
