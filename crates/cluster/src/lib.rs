@@ -17,6 +17,7 @@
 //!
 //! ```text
 //!  split                   detects nodes that should be in this cluster, but have formed another one
+//!  founding                detects that another cluster has a member at this node's address
 //!  rejoin                  brings back a read replica that was removed while it was offline
 //!  plan, server            selects and runs one way to find the cluster; handles the requests of other nodes
 //!  diagnosis               reports why a node has no cluster or no leader
@@ -44,6 +45,7 @@ pub mod client;
 pub mod diagnosis;
 mod error;
 mod formation;
+pub mod founding;
 pub mod join;
 mod membership;
 pub mod message;

@@ -563,6 +563,7 @@ impl ListenerState {
         };
         send_hello(socket, local).await?;
         remote.negotiate_version()?;
+        self.cluster.record_caller(remote);
         self.cluster.check_peer(remote.cluster)?;
         let channel = remote.channel()?;
         let pending = PendingProof::receive(&self.secrets, channel, remote, socket).await?;

@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::{Buf, Bytes, BytesMut};
+use tokio::sync::watch;
 
 use crate::channel::{Channel, FRAME_BYTES_MAX};
 
@@ -449,17 +450,34 @@ fn compute_checksum(length: [u8; 4], payload: &[u8]) -> u32 {
 /// Nodes of different clusters reject each other's connections. This matters when an address is reassigned to a node of
 /// another cluster, or when a node starts with the data directory of an abandoned cluster.
 #[derive(Clone, Debug, Default)]
-pub struct ClusterId(Arc<AtomicU64>);
+pub struct ClusterId {
+    own: Arc<AtomicU64>,
+    last_caller: watch::Sender<u64>,
+}
 
 impl ClusterId {
     /// Sets the cluster ID for future handshakes.
     pub fn set(&self, cluster: u64) {
-        self.0.store(cluster, Ordering::Relaxed);
+        self.own.store(cluster, Ordering::Relaxed);
     }
 
     /// Returns the current cluster ID.
     pub fn current(&self) -> u64 {
-        self.0.load(Ordering::Relaxed)
+        self.own.load(Ordering::Relaxed)
+    }
+
+    /// Returns a receiver that changes whenever a node of another cluster opens a Raft connection to this node, as it does
+    /// only to its own members. The value is the ID of that cluster, which nothing authenticates.
+    pub fn watch_callers(&self) -> watch::Receiver<u64> {
+        self.last_caller.subscribe()
+    }
+
+    /// Notifies the receivers of [`Self::watch_callers`] if `hello` begins such a connection.
+    pub(crate) fn record_caller(&self, hello: Hello) {
+        let is_raft = matches!(hello.channel(), Ok(Channel::Control | Channel::Append | Channel::Bulk));
+        if is_raft && hello.cluster != 0 && hello.cluster != self.current() {
+            self.last_caller.send_replace(hello.cluster);
+        }
     }
 
     /// Validates the cluster ID in a peer's hello. A node without a cluster may connect to any node.

@@ -35,6 +35,7 @@ use auth::{AccessControl, AuditLog};
 use backup::status::BackupStatus;
 use backup::{AutoBackup, AutoRestore, Backups, Restore, Scheduler, UNARCHIVED_WRITES_WARNING};
 use cluster::diagnosis::{FormationPhase, LeaderWatch};
+use cluster::founding::CallWatch;
 use cluster::join::JoinOptions;
 use cluster::registry::Registry;
 use cluster::rejoin::ReplicaRejoin;
@@ -161,7 +162,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let http = spawn_listener("HTTP listener", listeners.http.serve(Arc::clone(&api), stop));
 
     let random = Arc::new(SecureRandom::from_system().map_err(could_not("read a random seed"))?);
-    let transport = build_transport(&config, secrets.clone(), cluster_id).with_tls(listeners.connector);
+    let transport = build_transport(&config, secrets.clone(), cluster_id.clone()).with_tls(listeners.connector);
     let environment = build_environment(&config, transport.clone(), &random, &crash_guard, metrics)?;
     let node = open_store(&config, &backup_configs, environment, &mut signals).await?;
     backup_configs.check_directory(&node)?;
@@ -181,6 +182,8 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     checks.start();
 
     let dir = &config.store.dir;
+    let call_watch = CallWatch::open(dir, node.clone(), cluster_id.watch_callers()).map_err(error_with_causes)?;
+    tokio::spawn(stop_on_panic("cluster check", call_watch.run()));
     let expect = join_method.bootstrap_expect;
     let bootstrap = Bootstrap::open(dir, node.peer().clone(), expect, client.clone(), secret_file);
     let bootstrap = Arc::new(bootstrap.map_err(error_with_causes)?);
@@ -223,16 +226,25 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
         http,
         http_shutdown,
     };
-    let reason = tokio::select! {
-        reason = running.serve(join_method, formation, &config, &mut signals) => reason,
-        error = wait_for_restore_failure(restore_task) => StopReason::Failed(error),
-        task = wait_for_fatal_panic() => StopReason::Failed(anyhow!("the {task} panicked; this is a bug (see the panic message above)")),
-    };
+    let serving = running.serve(join_method, formation, &config, &mut signals);
+    let reason = wait_for_stop_reason(serving, restore_task).await;
     // Record that this exit is intentional, even after a failure. Otherwise, the crash guard would count the exit at
     // the next startup as a crash caused by the log entry that is currently being applied.
     crash_guard.expect_exit();
     signals.ignore_further_signals();
     running.shutdown(reason, &config).await
+}
+
+/// Waits until `serving` ends, the automatic restore fails, or an essential task panics.
+async fn wait_for_stop_reason(
+    serving: impl Future<Output = StopReason>,
+    restore_task: Option<JoinHandle<Result<(), backup::Error>>>,
+) -> StopReason {
+    tokio::select! {
+        reason = serving => reason,
+        error = wait_for_restore_failure(restore_task) => StopReason::Failed(error),
+        task = wait_for_fatal_panic() => StopReason::Failed(anyhow!("the {task} panicked; this is a bug (see the panic message above)")),
+    }
 }
 
 /// Applies the resource limits: those that are derived from the file descriptor limit and the memory limit, and the disk

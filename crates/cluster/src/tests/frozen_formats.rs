@@ -8,6 +8,7 @@ use service::session::SessionState;
 use service::transaction::TransactionReply;
 
 use crate::bootstrap::{RESERVATION_FILE_FORMAT, ReservationRecord};
+use crate::founding::{FOUNDING_FILE_FORMAT, FoundingRecord};
 use crate::message::{PeerRequest, PeerResponse};
 use crate::secret::{SECRET_FILE_FORMAT, SecretRecord};
 
@@ -49,10 +50,15 @@ fn frozen_format_of_secrets() {
 
 #[test]
 fn frozen_format_of_state_files() {
+    fixtures::check_message::<FoundingRecord>("file-founding");
     fixtures::check_message::<ReservationRecord>("file-reservation");
 
     let dir = tempfile::tempdir().unwrap();
-    let formats = [("reservation", RESERVATION_FILE_FORMAT), ("secret", SECRET_FILE_FORMAT)];
+    let formats = [
+        ("founding", FOUNDING_FILE_FORMAT),
+        ("reservation", RESERVATION_FILE_FORMAT),
+        ("secret", SECRET_FILE_FORMAT),
+    ];
     let empty_files = formats.map(|(name, format)| {
         let path = dir.path().join(name);
         format.write_unsynced(&path, &()).unwrap();

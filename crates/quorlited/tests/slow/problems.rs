@@ -41,6 +41,8 @@ type Scenario = fn(Expected) -> LocalBoxFuture<'static, ()>;
 #[rustfmt::skip]
 const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::VoterDataLost, |it| lose_two_volumes(it).boxed_local()),
+    (ProblemKind::CalledByOtherCluster, |it| start_first_node_without_its_disk(it).boxed_local()),
+    (ProblemKind::CalledByOtherCluster, |it| reuse_address_after_a_join(it).boxed_local()),
     (ProblemKind::NotJoined, |it| bootstrap_without_peer(it).boxed_local()),
     (ProblemKind::NotJoined, |it| advertise_wrong_address(it).boxed_local()),
     (ProblemKind::NameResolutionFailing, |it| bootstrap_without_peer(it).boxed_local()),
@@ -215,6 +217,56 @@ async fn lose_two_volumes(expected: Expected) {
     kill(empty_nodes.remove(0).0).await;
     let _restored = TestServer::spawn(&cluster.dir(1), &addresses[0], &["-node-id", "n2"]);
     expected.assert_disappears(&survivor).await;
+}
+
+async fn start_first_node_without_its_disk(expected: Expected) {
+    let mut cluster = TestCluster::form().await;
+    let addresses = kill(cluster.nodes.remove(0)).await;
+    let (_temp_dir, mount_point) = temp_data_dir();
+    let start = async || {
+        let node = TestServer::spawn(&mount_point, &addresses, &["-node-id", "n1"]);
+        node.wait_ready().await;
+        node
+    };
+    let node = start().await;
+    expected.assert_appears(&node, "rejects writes").await;
+    node.stop().await;
+    let node = start().await;
+    let rejected = node.post("/db/execute", CREATE_TABLE).await;
+    assert!(rejected.body.contains("mount the disk"), "{}", rejected.body);
+    expected
+        .assert_appears(&node, "remove the node from that cluster")
+        .await;
+    // Stopping the other cluster ends its calls, as a removal does.
+    join_all(cluster.nodes.drain(..).map(kill)).await;
+    expected.assert_disappears(&node).await;
+    let written = node.post_text("/db/execute", CREATE_TABLE).await;
+    assert!(!written.contains("error"), "{written}");
+}
+
+/// A node that has had another member keeps accepting writes.
+async fn reuse_address_after_a_join(expected: Expected) {
+    let dirs = [(); 4].map(|()| temp_data_dir());
+    let start_replica = async |dir: &Path, leader: &TestServer| {
+        TestServer::start(dir, &["-node-id=replica", "-raft-non-voter", "-join", &leader.raft]).await
+    };
+    let other = TestServer::start(&dirs[0].1, &[]).await;
+    let addresses = kill(start_replica(&dirs[1].1, &other).await).await;
+    other.send_signal("STOP");
+    let node = TestServer::spawn(&dirs[2].1, &addresses, &[]);
+    node.wait_ready().await;
+    kill(start_replica(&dirs[3].1, &node).await).await;
+    let removed = node.send(Method::DELETE, "/remove", &[], r#"{"id":"replica"}"#).await;
+    assert_eq!(removed.status, 200, "{}", removed.body);
+    other.send_signal("CONT");
+    expected
+        .assert_appears(&node, "has a member at this node's address")
+        .await;
+    let written = node.post_text("/db/execute", CREATE_TABLE).await;
+    assert!(!written.contains("error"), "{written}");
+    let removed = other.send(Method::DELETE, "/remove", &[], r#"{"id":"replica"}"#).await;
+    assert_eq!(removed.status, 200, "{}", removed.body);
+    expected.assert_disappears(&node).await;
 }
 
 async fn bootstrap_without_peer(expected: Expected) {

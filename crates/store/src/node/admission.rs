@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use parking_lot::Mutex;
+
 use crate::error::Error;
 use crate::health::{ReplicaHealth, rules};
 use crate::member::Leadership;
@@ -15,6 +17,8 @@ pub(crate) struct Admission {
     raft_node: Arc<RaftNode>,
     state: Arc<NodeState>,
     health: Arc<ReplicaHealth>,
+    /// See [`Membership::set_sole_member_refusal`](super::membership::Membership::set_sole_member_refusal).
+    pub(super) sole_member_refusal: Arc<Mutex<Option<String>>>,
 }
 
 impl Admission {
@@ -23,6 +27,7 @@ impl Admission {
             raft_node,
             state,
             health,
+            sole_member_refusal: Arc::default(),
         }
     }
 
@@ -45,12 +50,16 @@ impl Admission {
         self.check_not_paused()
     }
 
-    /// Checks that a quorum of voters could apply a client's write.
+    /// Checks that a quorum of voters could apply a client's write, and that a sole member may act as that quorum.
     pub(super) fn check_quorum_can_apply(&self) -> Result<(), Error> {
         if self.health.needs_blocked_voter.load(Ordering::Relaxed) {
             return Err(Error::QuorumBlocked);
         }
-        Ok(())
+        let refusal = self.sole_member_refusal.lock().clone();
+        match refusal {
+            Some(reason) if self.raft_node.membership().ids().count() == 1 => Err(Error::ApplyPaused(reason)),
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// Checks that this node has not paused applying entries.

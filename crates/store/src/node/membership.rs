@@ -16,6 +16,7 @@ use crate::error::{Error, MembershipError};
 use crate::member::{
     AddMemberOutcome, ClusterMember, CommittedPosition, Leadership, MemberKind, NodeId, Peer, RemovalPolicy,
 };
+use crate::node::admission::Admission;
 use crate::node::components::Components;
 use crate::node::extensions;
 use crate::node::handover::Handover;
@@ -35,6 +36,7 @@ pub struct Membership {
     changes: Arc<MembershipChanges>,
     transfers: Arc<LeadershipTransfers>,
     elections: Arc<Elections>,
+    admission: Admission,
     log: Log,
     databases: Arc<Databases>,
     handover: Handover,
@@ -55,6 +57,7 @@ impl Membership {
             changes: components.consensus.membership.clone(),
             transfers: components.consensus.transfers.clone(),
             elections: components.consensus.elections.clone(),
+            admission: components.admission.clone(),
             log: components.log.clone(),
             databases: components.databases.clone(),
             handover,
@@ -92,6 +95,11 @@ impl Membership {
                 self.raft_node.health.peer_reports.send_replace(Arc::new(round));
             }
         })
+    }
+
+    /// Makes this node reject writes with `reason` while it is the only member of its cluster, or ends that with `None`.
+    pub fn set_sole_member_refusal(&self, reason: Option<String>) {
+        *self.admission.sole_member_refusal.lock() = reason;
     }
 
     /// Returns whether this node has ever been part of a cluster.

@@ -102,6 +102,11 @@ problem_kinds! {
         "keep the original directory, and look in it for missing writes",
         "docs/operations/troubleshooting.md#data_directory_replaced",
     }
+    CalledByOtherCluster("called_by_other_cluster", Critical, 0) {
+        "another cluster has a member at this node's address",
+        "mount the node's data disk, or remove the node from the other cluster",
+        "docs/operations/troubleshooting.md#called_by_other_cluster",
+    }
     CertificateExpired("certificate_expired", Critical, 0) {
         "TLS certificate has expired",
         "replace the certificate; no restart is needed",
