@@ -23,6 +23,10 @@ use crate::retention::grace::{DAY_US, Grace, GraceClock};
 /// The age at which an incomplete upload of an earlier leader is assumed to have stopped.
 const ABANDONED_UPLOAD_AGE_US: i64 = DAY_US / 24;
 
+/// How many of the latest timelines are searched for the previous process's last backup. Keeping a backup keeps the
+/// records of all later timelines, whose number must not grow with past elections.
+const RECENT_TIMELINES_MAX: usize = 8;
+
 /// The retention policy. An object is kept if either rule needs it. If neither rule is set, everything is kept.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Retention {
@@ -156,6 +160,31 @@ impl Needs {
                 self.backups.extend(needs.backups);
                 self.entries.extend(needs.entries);
             }
+        }
+    }
+
+    /// Keeps the last backup of an earlier timeline for the grace period. A clone looks like a restart of its original,
+    /// and would otherwise delete the original's only backup with its own first one.
+    fn add_previous_process(&mut self, planner: &Planner<'_>, clock: &GraceClock<'_>) {
+        let log = planner.latest_log();
+        let recent = &log.timelines[log.timelines.len().saturating_sub(RECENT_TIMELINES_MAX)..];
+        let is_previous = |backup: &&&Backup| {
+            backup.point.timeline != planner.history.end.timeline
+                && recent.iter().any(|timeline| timeline.id == backup.point.timeline)
+                && backup.kind != BackupKind::Foreign
+                && planner.catalog.trust_of(backup) == Trust::Trusted
+                && !planner.catalog.lost.contains(backup)
+        };
+        let (Some(&backup), Some(current)) = (log.backups.iter().rfind(is_previous), log.timelines.last()) else {
+            return;
+        };
+        if !self.track_grace(clock.measure(current.started_us)) {
+            return;
+        }
+        self.backups.insert(*backup);
+        // With a log archive, the previous process has also stored the writes after that backup.
+        if let Some(parent) = current.parent {
+            self.add_state(planner, parent);
         }
     }
 
@@ -495,6 +524,7 @@ impl Retention {
             .needs
             .add_states_since(&planner, self.find_cutoff(&planner, interval));
         expired.needs.add_recent_restores(&planner, &clock);
+        expired.needs.add_previous_process(&planner, &clock);
         expired.needs.add_undo_backups(catalog, &clock);
         expired.classify_histories(catalog, &histories, &clock);
         expired.add_emptied_histories(catalog, &histories, &clock);

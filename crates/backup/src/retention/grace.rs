@@ -1,4 +1,5 @@
-//! The grace period: the week for which a restore can be undone, and for which a retired history is kept.
+//! The grace period: the week for which a restore can be undone, and for which a retired history and the previous
+//! process's last backup are kept.
 //!
 //! The week is measured with the times of the history's backups, so that a wrong clock cannot end it:
 //!

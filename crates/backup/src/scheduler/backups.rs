@@ -329,7 +329,11 @@ impl<'s> BackupTaker<'s> {
             // A foreign file does not record the settings with which it was restored.
             let lacks_plan = match &newest {
                 Ok(plan) => plan.backup.kind == BackupKind::Foreign,
-                Err(rejection) => rejection.reason != RejectionReason::Empty,
+                // If a cluster that has begun timelines finds only another history, a clone has replaced its backups.
+                Err(rejection) if rejection.reason == RejectionReason::Empty => {
+                    revision.lineage.head().is_some() && has_other_quorlite_head(catalog)
+                }
+                Err(_) => true,
             };
             self.lacks_plan = lacks_plan && self.session.config.archive_delay.is_none();
             if newest.is_ok_and(|plan| catalog.trust_of(&plan.backup) == Trust::Suspect) {

@@ -392,6 +392,19 @@ fn grace_period_survives_a_clock_jump_and_then_ends() {
     assert_eq!(world.catalog().backups.len(), 1);
 }
 
+#[test]
+fn last_backup_of_the_previous_process_is_kept_for_the_grace_period() {
+    let mut world = World::new(9);
+    write_and_archive(&mut world, 0);
+    pass_a_day(&mut world, 0, KEEP_ONE);
+    let previous = *world.catalog().backups.last().unwrap();
+    world.elect(0);
+    for day in 1..=12 {
+        pass_a_day(&mut world, 0, KEEP_ONE);
+        assert_eq!(world.catalog().backups.contains(&previous), day < 8, "day {day}");
+    }
+}
+
 /// Invariant 8.
 #[test]
 fn catalog_does_not_grow_with_past_elections() {

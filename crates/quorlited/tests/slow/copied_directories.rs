@@ -184,3 +184,61 @@ async fn single_node_can_change_address_and_accept_joins() {
     expected.sort();
     assert_eq!(nodes, expected, "the old address should be gone");
 }
+
+#[tokio::test]
+async fn original_stays_restorable_after_its_clone_has_taken_backups() {
+    // The clone keeps the original's backup until its second process takes one.
+    for (clone_starts, is_continuous) in [(1, false), (2, false), (2, true)] {
+        let (temp_dir, dir) = temp_data_dir();
+        let [clone_dir, backups, config] = ["clone", "backups", "backup.json"].map(|name| temp_dir.path().join(name));
+        let fields = serde_json::json!({
+            "type": "file", "interval": "24h", "keep_last": 1, "continuous": is_continuous,
+            "sub": {"dir": backups, "name": "db.gz"},
+        });
+        std::fs::write(&config, fields.to_string()).unwrap();
+        let args = ["-node-id=n1", "-auto-backup", config.to_str().unwrap()];
+        let write_and_back_up = async |dir: &Path, sql: &str| {
+            let node = TestServer::start(dir, &args).await;
+            node.post_text("/db/execute", sql).await;
+            node.post_text("/quorlite/backups", "").await;
+            node.stop().await;
+        };
+        let list_backups = || {
+            let files = std::fs::read_dir(backups.join("db.gz.archive/data")).unwrap();
+            Vec::from_iter(files.map(|file| file.unwrap().file_name()))
+        };
+        write_and_back_up(&dir, r#"["CREATE TABLE t(x)", "INSERT INTO t VALUES('original')"]"#).await;
+        let stored = list_backups();
+        copy_dir(&dir, &clone_dir);
+        for _ in 0..clone_starts {
+            write_and_back_up(&clone_dir, r#"["UPDATE t SET x = random()"]"#).await;
+        }
+        let kept = list_backups();
+        assert_eq!(
+            (kept.len(), kept.iter().any(|file| stored.contains(file))),
+            (2, clone_starts == 1)
+        );
+
+        let original = TestServer::start(&dir, &args).await;
+        original
+            .wait_for("/quorlite/problems", |problems| {
+                problems.body.contains("several histories")
+            })
+            .await;
+        let copy = temp_dir.path().join("copy");
+        let (code, _, error) = run_quorlited(&["restore", "--from", args[2], copy.to_str().unwrap()]);
+        assert!(code == Some(1) && error.contains("several histories"), "{error}");
+        let listing = original.get("/quorlite/backups").await.json();
+        let mut histories = listing["histories"].as_array().unwrap().iter();
+        let own = histories.find(|history| history["is_own"] == true).unwrap()["id"]
+            .as_str()
+            .unwrap();
+        let (code, _, error) = run_quorlited(&["restore", "--from", args[2], "--history", own, copy.to_str().unwrap()]);
+        assert_eq!(code, Some(0), "{error}");
+        let rows = TestServer::start(&copy, &[])
+            .await
+            .get("/db/query?q=SELECT+x+FROM+t")
+            .await;
+        assert!(rows.body.contains("original"), "{}", rows.body);
+    }
+}
