@@ -4,10 +4,10 @@
 //! the fallback for terminals that cannot move the cursor.
 
 use std::borrow::Cow;
-use std::fs::File;
+use std::fs::{File, Permissions};
 use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::PathBuf;
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use rustyline::completion::{Completer, FilenameCompleter, Pair};
@@ -330,16 +330,23 @@ fn save_history(history: &MemHistory) {
     };
     let entries = (0..history.len()).filter_map(|at| history.get(at, SearchDirection::Forward).ok()?);
     let entries: Vec<String> = entries.map(|found| found.entry.into_owned()).collect();
-    // Statements can contain secrets.
-    if let Ok(mut file) = File::options()
+    let _ = write_private_file(&path, &format_history(&entries, entries_max));
+}
+
+/// Overwrites a file that only its owner may read, because statements can contain secrets.
+fn write_private_file(path: &Path, text: &str) -> std::io::Result<()> {
+    let mut file = File::options()
         .write(true)
         .create(true)
-        .truncate(true)
+        .truncate(false)
         .mode(0o600)
-        .open(path)
-    {
-        let _ = file.write_all(format_history(&entries, entries_max).as_bytes());
+        .open(path)?;
+    // The file may be from another shell. It may also be a link to /dev/null, whose mode must not change.
+    if file.metadata()?.is_file() {
+        file.set_permissions(Permissions::from_mode(0o600))?;
+        file.set_len(0)?;
     }
+    file.write_all(text.as_bytes())
 }
 
 /// Returns the history file's path and its maximum number of entries, or `None` if the file is disabled.

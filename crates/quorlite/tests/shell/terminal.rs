@@ -188,6 +188,9 @@ fn start_node_with_pet_table() -> Node {
 #[test]
 fn a_multi_line_statement_prints_a_table() {
     let node = start_node_with_pet_table();
+    // Another shell has left a history file that everyone can read.
+    let history = node.write_file(".rqlite_history", "");
+    std::fs::set_permissions(history, std::fs::Permissions::from_mode(0o644)).unwrap();
     let mut terminal = Terminal::open(&node, 80, &[]);
     terminal.type_keys(&format!("SELECT *{ENTER}FROM pet{ENTER}WHERE id < 3;{ENTER}"));
     let table = "\
