@@ -189,7 +189,7 @@ impl Acceptor {
     }
 
     /// Returns the earliest expiry in the chain that the next handshake would present, in seconds since the Unix epoch.
-    /// Returns `None` if that is unknown, e.g. for an X.509 version 1 certificate.
+    /// Returns `None` if that is unknown.
     pub fn certificate_expires_at_s(&self) -> Option<u64> {
         self.certificate
             .reload_if_changed()

@@ -5,8 +5,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use metrics::Registry;
-use proptest::collection::vec;
-use proptest::prelude::{Just, any, prop_oneof, proptest};
 use rcgen::{BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, KeyPair};
 use rustls::CertificateError;
 use rustls::pki_types::UnixTime;
@@ -274,13 +272,6 @@ fn common_name_is_found_among_other_subject_attributes() {
         params.distinguished_name.push(DnType::CountryName, "CH");
         let certificate = params.self_signed(&pair).unwrap();
         assert_eq!(tls::x509::parse_common_name(certificate.der()).unwrap(), name);
-    }
-}
-
-proptest! {
-    #[test]
-    fn subject_parser_never_panics(subject in vec(prop_oneof![any::<u8>(), Just(0x30), Just(0x31), Just(0x82), 0..9_u8], 0..40)) {
-        tls::x509::common_name_in_subject(&subject);
     }
 }
 

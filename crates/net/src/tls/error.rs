@@ -13,7 +13,7 @@ const VERSION_1_UNSUPPORTED_MESSAGE: &str = "X.509 version 1 certificates cannot
      `openssl x509 -req` and `-extfile`";
 
 /// The error text that rustls returns for an X.509 version 1 certificate.
-pub(super) const RUSTLS_VERSION_1_ERROR: &str = "UnsupportedCertVersion";
+const RUSTLS_VERSION_1_ERROR: &str = "UnsupportedCertVersion";
 
 /// An error in the TLS configuration.
 #[derive(Debug, thiserror::Error)]
