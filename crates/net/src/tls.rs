@@ -38,6 +38,7 @@ use crate::tls::certificate::Certificate;
 use crate::tls::crypto::crypto_provider;
 use crate::tls::files::file_version;
 use crate::tls::reload::{LoadedAuthorities, ReloadingConfig};
+use crate::tls::trust::ListedExpiry;
 use crate::tls::verifier::PeerVerifier;
 
 pub use crate::tls::certificate::read_cert_and_key;
@@ -99,7 +100,7 @@ impl TlsOptions {
         let authorities = self.load_authorities(self.verifies_clients)?;
         let certificate = Certificate::open(&self.cert, &self.key)?;
         let protocols: Vec<_> = protocols.iter().map(|name| name.as_bytes().to_vec()).collect();
-        self.build_acceptor(certificate, authorities, move |config| {
+        self.build_acceptor(certificate, authorities, ListedExpiry::Enforced, move |config| {
             config.alpn_protocols.clone_from(&protocols)
         })
     }
@@ -112,7 +113,8 @@ impl TlsOptions {
         let servers = if verifies_servers { authorities.clone() } else { None };
         let connector = Connector::new(Arc::clone(&certificate), servers, verification)?;
         let limit_records = |config: &mut ServerConfig| config.max_fragment_size = Some(INTER_NODE_RECORD_BYTES_MAX);
-        Ok((self.build_acceptor(certificate, authorities, limit_records)?, connector))
+        let acceptor = self.build_acceptor(certificate, authorities, ListedExpiry::Ignored, limit_records)?;
+        Ok((acceptor, connector))
     }
 
     /// Loads the trusted CAs. A configured CA file is always read and validated. Without one, the system's CAs are
@@ -135,13 +137,14 @@ impl TlsOptions {
         &self,
         certificate: Arc<Certificate>,
         authorities: Option<LoadedAuthorities>,
+        expiry: ListedExpiry,
         customize: impl Fn(&mut ServerConfig) + Send + Sync + 'static,
     ) -> Result<Acceptor, Error> {
         let options = self.clone();
         let presented = Arc::clone(&certificate);
         let client_authorities = if self.verifies_clients { authorities } else { None };
         let config = ReloadingConfig::new(client_authorities, move |clients| {
-            let mut config = options.build_server_config(Arc::clone(&presented), clients)?;
+            let mut config = options.build_server_config(Arc::clone(&presented), clients, expiry)?;
             customize(&mut config);
             Ok(config)
         })?;
@@ -152,13 +155,14 @@ impl TlsOptions {
         &self,
         certificate: Arc<Certificate>,
         clients: Option<Arc<TrustStore>>,
+        expiry: ListedExpiry,
     ) -> Result<ServerConfig, Error> {
         let builder = ServerConfig::builder_with_provider(crypto_provider())
             .with_safe_default_protocol_versions()
             .map_err(|source| self.unusable_certificate_error(source))?;
         let builder = match clients {
             Some(authorities) => {
-                let check = PeerVerifier::new(Some(authorities), self.common_name.clone());
+                let check = PeerVerifier::new(Some(authorities), self.common_name.clone(), expiry);
                 builder.with_client_cert_verifier(Arc::new(check))
             }
             None => builder.with_no_client_auth(),
@@ -225,7 +229,7 @@ impl Connector {
                     source,
                 })?
                 .dangerous()
-                .with_custom_certificate_verifier(Arc::new(PeerVerifier::new(servers, None)))
+                .with_custom_certificate_verifier(Arc::new(PeerVerifier::new(servers, None, ListedExpiry::Ignored)))
                 .with_client_cert_resolver(Arc::<Certificate>::clone(&certificate));
             config.max_fragment_size = Some(INTER_NODE_RECORD_BYTES_MAX);
             Ok(config)

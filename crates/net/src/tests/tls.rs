@@ -361,3 +361,42 @@ async fn records_between_nodes_are_small_in_both_directions() {
         streams.reverse();
     }
 }
+
+#[tokio::test]
+async fn listed_certificate_expires_for_clients_but_not_between_nodes() {
+    let dir = tempfile::tempdir().unwrap();
+    let (server, server_pem) = make_self_signed_node(&dir.path().join("server"));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    for (first_year, last_year, is_valid) in [(2000, 2001, false), (2000, 2200, true), (2199, 2200, false)] {
+        let mut params = CertificateParams::new(["client".to_owned()]).unwrap();
+        params.distinguished_name.push(DnType::CommonName, "listed");
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.not_before = rcgen::date_time_ymd(first_year, 1, 1);
+        params.not_after = rcgen::date_time_ymd(last_year, 1, 1);
+        let key = KeyPair::generate().unwrap();
+        let listed = params.self_signed(&key).unwrap().pem();
+        let issuer = rcgen::Issuer::from_params(&params, &key);
+        let issued = CertificateParams::default().signed_by(&key, &issuer).unwrap().pem();
+        std::fs::write(server.ca.as_ref().unwrap(), format!("{server_pem}{listed}")).unwrap();
+        let http = server.create_acceptor(&[]).unwrap();
+        let (raft, _) = server.create_inter_node_tls(&ServerVerification::Disabled).unwrap();
+        for (pem, acceptor, is_accepted) in [
+            (&listed, &http, is_valid),
+            (&issued, &http, is_valid),
+            (&listed, &raft, true),
+        ] {
+            let client = write_cert_and_key(dir.path(), [pem, &key.serialize_pem()]);
+            let (_, connector) = client.create_inter_node_tls(&ServerVerification::Disabled).unwrap();
+            let dialed = TcpStream::connect(&address).await.unwrap();
+            let socket = listener.accept().await.unwrap().0;
+            let (_client, accepted) = tokio::join!(connector.connect(&address, dialed), acceptor.accept(socket));
+            assert_eq!(
+                accepted.is_ok(),
+                is_accepted,
+                "{first_year} to {last_year}: {:?}",
+                accepted.err()
+            );
+        }
+    }
+}

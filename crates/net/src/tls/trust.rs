@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -13,6 +14,16 @@ use tracing::warn;
 use crate::tls::crypto::{crypto_provider, uses_p521_curve};
 use crate::tls::error::Error;
 use crate::tls::files::read_certificates;
+use crate::tls::x509::parse_validity_s;
+
+/// Whether a certificate in the CA file is trusted outside of its validity period.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ListedExpiry {
+    /// It is not, and neither is a certificate that it has signed.
+    Enforced,
+    /// It is. Nodes often share one self-signed certificate, whose expiry would otherwise end the quorum.
+    Ignored,
+}
 
 /// The trusted CA certificates.
 #[derive(Clone, Debug)]
@@ -116,17 +127,40 @@ impl TrustStore {
         certificate: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
+        expiry: ListedExpiry,
     ) -> Result<(), rustls::Error> {
         if self.contains(certificate) {
-            return Ok(());
+            return match expiry {
+                ListedExpiry::Enforced => check_validity(certificate, now),
+                ListedExpiry::Ignored => Ok(()),
+            };
+        }
+        // rustls ignores the validity of a trust anchor, so the owner of an expired one could sign a new certificate.
+        let is_valid = |listed: &CertificateDer<'_>| check_validity(listed, now).is_ok();
+        if expiry == ListedExpiry::Enforced && !self.ca_certificates.iter().all(is_valid) {
+            let mut roots = RootCertStore::empty();
+            roots.add_parsable_certificates(self.ca_certificates.iter().filter(|listed| is_valid(listed)).cloned());
+            return Self::new(roots, Vec::new()).verify_client_chain(certificate, intermediates, now, expiry);
         }
         let clients = self.clients.as_ref().ok_or(CertificateError::UnknownIssuer)?;
         clients.verify_client_cert(certificate, intermediates, now).map(|_| ())
     }
 
-    /// Returns whether `certificate` is itself one of the CA certificates. As with any trust anchor, its validity
-    /// period is then ignored.
+    /// Returns whether `certificate` is itself one of the CA certificates.
     fn contains(&self, certificate: &CertificateDer<'_>) -> bool {
         self.ca_certificates.iter().any(|listed| listed == certificate)
+    }
+}
+
+fn check_validity(certificate: &CertificateDer<'_>, time: UnixTime) -> Result<(), rustls::Error> {
+    let validity_s = parse_validity_s(certificate).ok_or(CertificateError::BadEncoding)?;
+    let [not_before, not_after] =
+        [validity_s.start(), validity_s.end()].map(|bound_s| UnixTime::since_unix_epoch(Duration::from_secs(*bound_s)));
+    if time < not_before {
+        Err(CertificateError::NotValidYetContext { time, not_before }.into())
+    } else if time > not_after {
+        Err(CertificateError::ExpiredContext { time, not_after }.into())
+    } else {
+        Ok(())
     }
 }

@@ -11,7 +11,7 @@ use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, OtherError, SignatureScheme};
 
 use crate::tls::crypto::crypto_provider;
-use crate::tls::trust::TrustStore;
+use crate::tls::trust::{ListedExpiry, TrustStore};
 use crate::tls::x509::{parse_common_name, parse_v1_public_key};
 
 /// A trusted certificate does not have the required common name.
@@ -29,14 +29,17 @@ pub(super) struct PeerVerifier {
     authorities: Option<Arc<TrustStore>>,
     /// The common name that a certificate must have, or `None` to accept any name.
     common_name: Option<String>,
+    /// Applies to the certificates of clients.
+    expiry: ListedExpiry,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
 impl PeerVerifier {
-    pub(super) fn new(authorities: Option<Arc<TrustStore>>, common_name: Option<String>) -> Self {
+    pub(super) fn new(authorities: Option<Arc<TrustStore>>, common_name: Option<String>, expiry: ListedExpiry) -> Self {
         Self {
             authorities,
             common_name,
+            expiry,
             algorithms: crypto_provider().signature_verification_algorithms,
         }
     }
@@ -121,7 +124,7 @@ impl ClientCertVerifier for PeerVerifier {
         now: UnixTime,
     ) -> Result<ClientCertVerified, rustls::Error> {
         if let Some(authorities) = &self.authorities {
-            authorities.verify_client_chain(end_entity, intermediates, now)?;
+            authorities.verify_client_chain(end_entity, intermediates, now, self.expiry)?;
         }
         self.check_common_name(end_entity)?;
         Ok(ClientCertVerified::assertion())
