@@ -12,7 +12,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use chacha20::ChaCha20Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
 use parking_lot::Mutex;
-use rustix::process::{Resource, getrlimit, setrlimit};
+use rustix::fs::Mode;
+use rustix::process::{Resource, getrlimit, setrlimit, umask};
 use store::environment::crash_guard::CrashGuard;
 use store::environment::{Clock, HostMachine, Random, THREADS_MAX};
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -94,6 +95,12 @@ impl FileDescriptorBudget {
             readers: files / 8,
         }
     }
+}
+
+/// Adds the permissions of other users to the umask. The group keeps what the inherited umask allows.
+pub fn hide_new_files_from_other_users() {
+    let inherited = umask(Mode::RWXO);
+    umask(inherited | Mode::RWXO);
 }
 
 /// Raises the soft limit on open files as far as possible, and returns each component's share of the resulting limit.

@@ -118,6 +118,7 @@ pub fn run(mut config: Config) -> Result<()> {
         memory::set_limit(bytes);
     }
     store::limit_allocator_arenas();
+    process::hide_new_files_from_other_users();
     logging::start(&config.log_level)?;
     if !config.is_ephemeral {
         return process::block_on(run_quorlited(config))?;

@@ -10,8 +10,8 @@ mod suspend;
 mod threads;
 
 use std::collections::BTreeMap;
-use std::fs::DirBuilder;
-use std::os::unix::fs::DirBuilderExt as _;
+use std::fs::{DirBuilder, Permissions};
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -230,6 +230,21 @@ pub fn open_log_disk(dir: &Path) -> Result<Arc<dyn raft_log::LogDisk>, Error> {
 /// Fails if the directory or one of its parents cannot be created.
 pub fn create_data_dir(dir: &Path) -> std::io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o750).create(dir)
+}
+
+/// Removes the permissions of other users from the subdirectories of `dir` that contain rows. The group keeps its
+/// permissions, for direct reads. `dir` itself is left alone, because it may be a mount point that belongs to another user,
+/// or a shared directory such as `/tmp`.
+pub(crate) fn hide_rows_from_other_users(dir: &Path) {
+    for name in [LOG_DIR, "db", apply::changes::CHANGES_DIR] {
+        let path = dir.join(name);
+        let mode = path.metadata().map_or(0, |metadata| metadata.permissions().mode());
+        if mode & 0o007 != 0
+            && let Err(error) = std::fs::set_permissions(&path, Permissions::from_mode(mode & !0o007))
+        {
+            tracing::warn!(%error, path = %path.display(), "could not keep other users from reading a directory");
+        }
+    }
 }
 
 /// Returns the free space on the file system that contains `dir`, or `None` if it is unavailable. May block.

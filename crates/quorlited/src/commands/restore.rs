@@ -322,7 +322,7 @@ fn create_staging_dir(dir: &Path) -> anyhow::Result<PathBuf> {
         fs::remove_dir_all(&staging).with_context(|| format!("could not remove {}", staging.display()))?;
     }
     for part in ["replay", "node"] {
-        fs::create_dir_all(staging.join(part)).with_context(create)?;
+        environment::create_data_dir(&staging.join(part)).with_context(create)?;
     }
     Ok(staging)
 }

@@ -169,6 +169,25 @@ async fn only_a_new_data_directory_is_made_private() {
     }
 }
 
+#[tokio::test]
+async fn only_the_group_can_read_the_rows_in_an_existing_data_directory() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let mode = |name: &str| dir.join(name).metadata().unwrap().permissions().mode() & 0o777;
+    // An earlier release has left `db` open to everyone.
+    std::fs::create_dir_all(dir.join("db")).unwrap();
+    std::fs::set_permissions(dir.join("db"), Permissions::from_mode(0o755)).unwrap();
+    let server = TestServer::start_in_shell("umask 022", &[], &dir, &["-node-id", "n1"]).await;
+    server.post_text("/quorlite/settings", r#"{"changes": true}"#).await;
+    server
+        .post_text("/db/execute", r#"["CREATE TABLE t(a)", "INSERT INTO t VALUES(1)"]"#)
+        .await;
+    server.stop().await;
+    assert_eq!(
+        ["db", "log", "cdc", "db.sqlite"].map(mode),
+        [0o750, 0o750, 0o750, 0o640]
+    );
+}
+
 #[test]
 fn fatal_errors_do_not_quote_inline_json() {
     for flag in ["-auth", "-auto-backup", "-auto-restore", "-cdc-config"] {

@@ -28,7 +28,7 @@ use tracing::info;
 use crate::config::{Config, FlagSettings};
 use crate::database::Databases;
 use crate::environment::crash_guard::ProcessStart;
-use crate::environment::{Clock, Environment, Random, Runner};
+use crate::environment::{Clock, Environment, Random, Runner, hide_rows_from_other_users};
 use crate::error::{Error, error_chain};
 use crate::executor::Executor;
 use crate::health::ReplicaHealth;
@@ -73,6 +73,7 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
     config.log.segment_bytes = choose_log_segment_bytes(&config);
     let identity = open_identity(&config, &environment)?;
     let databases = Arc::new(Databases::open(&config, environment.runner)?);
+    hide_rows_from_other_users(&config.dir);
     let health = Arc::new(ReplicaHealth::open(&config, &databases)?);
     let state = Arc::new(NodeState::new(environment.clock.clone()));
     let (log, flush_thread) = open_log(&config, &environment, identity.salt, &state)?;
