@@ -62,6 +62,7 @@ use crate::operations::Backups;
 use crate::planner::{Goal, Plan};
 use crate::reports::{Progress, RestoreRequest};
 use crate::repository::{CHANGES_UNKNOWN_WARNING, Settings};
+use crate::storage::mount::UNMOUNTED_KIND;
 use crate::target::{Selector, Target};
 use crate::timestamp::now_us;
 
@@ -218,6 +219,10 @@ impl Restore {
         let initial_backoff = Backoff::new(POLL_INTERVAL * 2, BACKOFF_MAX);
         let mut backoff = initial_backoff;
         let watchdog = add_watchdog(&node, "restoring the backup");
+        // A deferred download must notice if the source is unmounted from now on. The task ends with its one check, which
+        // must not delay a follower if the file system hangs.
+        let source = self.config.repository.clone();
+        tokio::spawn(async move { source.destination.check_mounted().await });
         loop {
             tokio::time::sleep(delay).await;
             if !node.is_ready() {
@@ -319,6 +324,9 @@ impl Restore {
                 // Retry even if `continue_on_failure` is set. Another node may have downloaded the backup, and would
                 // discard it after the first write.
                 Err(error) if is_storage_failure(&error) => return Err(AttemptError::Transient(error)),
+                Err(Error::File { what, cause }) if cause.kind() == UNMOUNTED_KIND => {
+                    return Err(AttemptError::Transient(Error::File { what, cause }));
+                }
                 Err(error) => return Err(AttemptError::Permanent(error)),
             },
         };

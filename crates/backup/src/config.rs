@@ -155,6 +155,14 @@ impl AutoBackup {
         self.repository.destination.check_writable()
     }
 
+    /// Remembers in the data directory `dir` that a backup directory has held the repository, so that no backup is
+    /// written below its mount point.
+    pub fn attach_data_directory(&self, dir: &Path) -> Result<(), Error> {
+        self.repository
+            .destination
+            .attach_state_file(&dir.join("backup-directory"))
+    }
+
     /// Returns how many bytes of Raft log a node must retain for the log archive, or 0 if archiving is disabled.
     pub fn retained_log_bytes(&self) -> u64 {
         self.archive_delay.map_or(0, |_| RETAINED_LOG_BYTES)
@@ -166,6 +174,13 @@ impl AutoRestore {
     pub fn with_auto_backup(mut self, backup: Option<&AutoBackup>) -> Self {
         self.own_repository = backup.map(|backup| backup.repository.clone());
         self
+    }
+
+    /// Like [`AutoBackup::attach_data_directory`], so that an unmounted source does not count as having no backup.
+    pub fn attach_data_directory(&self, dir: &Path) -> Result<(), Error> {
+        self.repository
+            .destination
+            .attach_state_file(&dir.join("restore-directory"))
     }
 
     /// Reads an `-auto-restore` file. Does not contact the bucket.

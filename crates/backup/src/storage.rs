@@ -13,9 +13,11 @@ mod credentials;
 pub(crate) mod directory;
 pub(crate) mod encryption;
 mod google;
+pub(crate) mod mount;
 pub(crate) mod object;
 mod object_bucket;
 
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use std::{fmt, io};
@@ -116,6 +118,23 @@ impl Destination {
     /// Fails if the destination is a local directory that cannot be created or written to.
     pub fn check_writable(&self) -> Result<(), Error> {
         self.directory().map_or(Ok(()), Directory::check_writable)
+    }
+
+    /// Makes a local directory remember in the state file at `path` that it has held the repository.
+    pub fn attach_state_file(&self, path: &Path) -> Result<(), Error> {
+        let Some(directory) = self.directory() else {
+            return Ok(());
+        };
+        let attached = directory.mount.attach_state_file(path);
+        attached.map_err(|error| Error::Invalid(common::error_chain(&error)))
+    }
+
+    /// Fails if the destination is a local directory that has lost its repository.
+    pub async fn check_mounted(&self) -> Result<(), Error> {
+        match self.directory() {
+            Some(directory) => directory.check_mounted().await,
+            None => Ok(()),
+        }
     }
 
     /// Describes the backup's location for messages, as a path or a URL.

@@ -990,6 +990,12 @@ impl BackupConfigs {
     fn read(config: &Config) -> Result<Self, backup::Error> {
         let backup = config.auto_backup.as_deref().map(AutoBackup::read).transpose()?;
         let restore = config.auto_restore.as_deref().map(AutoRestore::read).transpose()?;
+        if let Some(backup) = &backup {
+            backup.attach_data_directory(&config.store.dir)?;
+        }
+        if let Some(restore) = &restore {
+            restore.attach_data_directory(&config.store.dir)?;
+        }
         let restore = restore.map(|restore| restore.with_auto_backup(backup.as_ref()));
         Ok(Self { backup, restore })
     }

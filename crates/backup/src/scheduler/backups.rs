@@ -222,6 +222,7 @@ impl<'s> BackupTaker<'s> {
                 .status
                 .update(|status| status.changed_since = status.changed_since.or(since));
         }
+        session.check_destination().await?;
         self.check_for_other_histories(&revision).await?;
         let mut view = session.lock(&revision).await?;
         session.set_notice(Notice::UnsortedListings, session.repository().find_order_problem());

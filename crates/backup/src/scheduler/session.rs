@@ -204,6 +204,15 @@ impl<'s> Session<'s> {
         self.view.lock().await.read_at = None;
     }
 
+    /// Fails if nothing can be stored, so that even an idle leader reports it. The location may be empty afterward.
+    pub async fn check_destination(&self) -> Result<(), Error> {
+        let checked = self.repository().destination.check_mounted().await;
+        if checked.is_err() {
+            self.invalidate().await;
+        }
+        checked
+    }
+
     /// Returns the view, in which the database is at `revision` and all of its timelines are stored.
     pub async fn lock(&self, revision: &Revision) -> Result<MutexGuard<'_, View>, Error> {
         let mut view = self.view.lock().await;
@@ -234,6 +243,7 @@ impl<'s> Session<'s> {
             );
         }
         view.listed_backups = view.catalog.backups.clone();
+        view.has_marker &= !view.catalog.records.is_empty();
         view.has_uploaded = false;
         view.version += 1;
         Ok(())

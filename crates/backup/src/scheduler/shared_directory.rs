@@ -31,7 +31,7 @@ impl SharingCheck {
         *self.written_probe.lock()
     }
 
-    /// Runs until it is dropped. Does nothing for a bucket, or without other voters.
+    /// Runs until it is dropped. Does nothing for a bucket.
     pub(super) async fn run(&self, node: &Node, destination: &Destination) -> ! {
         let Some(directory) = destination.directory() else {
             std::future::pending::<!>().await;
@@ -42,6 +42,8 @@ impl SharingCheck {
         };
         let reporter = node.monitor().problems().add_reporter();
         loop {
+            // A follower has to see the repository too, so that it would miss it as the leader. Only the leader reports.
+            let _ = directory.check_mounted().await;
             tokio::time::sleep(CHECK_INTERVAL).await;
             let mut voters = node.membership().members();
             voters.retain(|member| member.voter);

@@ -5,6 +5,7 @@ use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::Utc;
@@ -15,6 +16,7 @@ use tempfile::NamedTempFile;
 
 use crate::blocking::{read_chunks, run_blocking};
 use crate::error::Error;
+use crate::storage::mount::MountCheck;
 use crate::storage::object::{Chunks, ListedObject, Objects, Page, paginate, single_chunk};
 
 /// The file that describes the latest backup, as in rqlite.
@@ -41,6 +43,7 @@ const TEMP_FILE_AGE_MAX: Duration = Duration::from_secs(24 * 3600);
 #[derive(Debug)]
 pub(crate) struct Directory {
     pub dir: PathBuf,
+    pub mount: Arc<MountCheck>,
 }
 
 impl Directory {
@@ -56,7 +59,15 @@ impl Directory {
                 "`name` must be a plain file name: it must not contain slashes or \"..\", and must not be {METADATA_FILE}"
             ));
         }
-        Ok(Self { dir })
+        let mount = Arc::new(MountCheck::new(dir.join(format!("{name}.archive"))));
+        Ok(Self { dir, mount })
+    }
+
+    /// Fails if the directory has lost its repository, e.g. because its disk is not mounted.
+    pub async fn check_mounted(&self) -> Result<(), Error> {
+        let mount = self.mount.clone();
+        let checked = run_blocking(move || mount.check()).await;
+        checked.map(drop).map_err(Error::file("use the backup directory"))
     }
 
     /// Creates the directory if necessary, and checks that it is writable.
@@ -68,7 +79,15 @@ impl Directory {
     /// Creates the directory `target_dir`, and a temporary file that only its owner can access. The file is deleted on
     /// drop.
     fn create_temp_file(&self, target_dir: &Path) -> io::Result<NamedTempFile> {
-        DirBuilder::new().recursive(true).mode(0o755).create(target_dir)?;
+        let has_repository = self.mount.check()?;
+        // An existing repository is never created again, because its disk may have been unmounted since the check.
+        if !has_repository || target_dir.parent() == Some(&self.mount.repository) {
+            let created = DirBuilder::new()
+                .recursive(!has_repository)
+                .mode(0o755)
+                .create(target_dir);
+            created.or_else(|error| if target_dir.is_dir() { Ok(()) } else { Err(error) })?;
+        }
         let mut builder = tempfile::Builder::new();
         builder.prefix(".").suffix(TEMP_SUFFIX).tempfile_in(&self.dir)
     }
@@ -76,13 +95,15 @@ impl Directory {
     pub(super) fn list(&self, dir: &str, offset: &str) -> Objects<'static> {
         let dir = self.dir.join(dir);
         let count = (memory::limit() / MEMORY_BYTES_PER_LISTED_OBJECT).clamp(1, PAGE_SIZE_MAX);
+        let mount = self.mount.clone();
         paginate(offset.to_owned(), move |after| {
-            let dir = dir.clone();
-            run_blocking(move || list_page(&dir, &after, count, 3))
+            let (dir, mount) = (dir.clone(), mount.clone());
+            run_blocking(move || mount.check().and_then(|_| list_page(&dir, &after, count, 3)))
         })
     }
 
     pub fn get(&self, name: &str) -> io::Result<Chunks<'static>> {
+        self.mount.check()?;
         File::open(self.dir.join(name)).map(read_chunks)
     }
 

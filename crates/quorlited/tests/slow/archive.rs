@@ -538,6 +538,64 @@ async fn node_starts_without_its_backup_disk_and_the_archive_resumes_without_a_g
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn no_backup_is_written_below_the_mount_point_after_a_restart() {
+    let (temp_dir, dir) = temp_data_dir();
+    let config = write_archive_config(&temp_dir, "");
+    let args = ["-auto-backup", config.to_str().unwrap()];
+    let node = TestServer::start(&dir, &args).await;
+    node.post_text("/db/execute", INSERT).await;
+    wait_until_archived(&node).await;
+    node.stop().await;
+    let bucket = temp_dir.path().join("bucket");
+    std::fs::rename(&bucket, temp_dir.path().join("disk")).unwrap();
+    let node = TestServer::start(&dir, &args).await;
+    node.post_text("/db/execute", INSERT).await;
+    let rejected = node.post("/quorlite/backups", "").await;
+    assert!(
+        rejected.body.contains("mount its disk") && !bucket.exists(),
+        "{}",
+        rejected.body
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn deferred_restore_waits_for_a_source_that_was_unmounted() {
+    let (temp_dir, dir) = temp_data_dir();
+    let config = write_archive_config(&temp_dir, r#""continue_on_failure": true,"#);
+    let config = config.to_str().unwrap();
+    let lost = TestServer::start(&dir, &["-auto-backup", config]).await;
+    lost.post_text("/db/execute", INSERT).await;
+    wait_until_archived(&lost).await;
+    let content = lost.get("/quorlite/hash").await.json()["hash"].clone();
+    lost.stop().await;
+
+    let [first_dir, second_dir, bucket, disk] =
+        ["first", "second", "bucket", "disk"].map(|name| temp_dir.path().join(name));
+    let first = TestServer::start(&first_dir, &[]).await;
+    let second = TestServer::spawn(
+        &second_dir,
+        &Addresses::free(),
+        &["-auto-restore", config, "-bootstrap-expect=2", "-join", &first.raft],
+    );
+    second.wait_for_log("another node is the leader").await;
+    let wait = test_wait::Wait::start();
+    while !second_dir.join("restore-directory").exists() {
+        wait.pause("the record of the source").await;
+    }
+    std::fs::rename(&bucket, &disk).unwrap();
+    while first.post("/leader?wait", "").await.status != 200 {
+        wait.pause("a leadership transfer").await;
+    }
+    second.wait_for_log("mount its disk").await;
+    std::fs::rename(&disk, &bucket).unwrap();
+    second
+        .wait_for("/quorlite/hash", |hash| {
+            hash.status == 200 && hash.json()["hash"] == content
+        })
+        .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn backup_check_and_a_node_without_data_need_a_writable_directory() {
     let (temp_dir, dir) = temp_data_dir();
     let config = write_archive_config(&temp_dir, r#""continue_on_failure": true,"#);
@@ -569,8 +627,10 @@ async fn leader_warns_when_all_of_its_backups_have_disappeared() {
     wait_until_archived(&node).await;
     assert!(!node.log().contains(WARNING), "{}", node.log());
 
-    // The node creates the directory again, as it would below a mount point.
     std::fs::rename(temp_dir.path().join("bucket"), temp_dir.path().join("disk")).unwrap();
+    let rejected = node.post("/quorlite/backups", "").await;
+    assert!(rejected.body.contains("mkdir -p"), "{}", rejected.body);
+    std::fs::create_dir_all(temp_dir.path().join("bucket/main.sqlite.archive")).unwrap();
     for _ in 0..2 {
         node.post("/quorlite/backups", "").await;
     }

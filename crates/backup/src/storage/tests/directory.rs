@@ -10,6 +10,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
 
 use crate::storage::directory::{Directory, list_page};
+use crate::storage::mount::{SEEN_FORMAT, SeenRepository, UNMOUNTED_KIND};
 use crate::storage::object::{Chunks, Objects, paginate};
 
 fn open_directory(dir: &std::path::Path, name: &str) -> Result<Directory, String> {
@@ -115,5 +116,53 @@ fn invalid_directory_config_is_rejected() {
             .unwrap_err()
             .to_string()
             .contains("could not write to the backup directory")
+    );
+}
+
+#[tokio::test]
+async fn directory_that_has_lost_its_repository_is_not_used_until_it_is_accepted() {
+    let root = tempfile::tempdir().unwrap();
+    let [dir, state_file] = ["mnt", "seen"].map(|name| root.path().join(name));
+    let open = |name: &str| {
+        let directory = open_directory(&dir, name).unwrap();
+        directory.mount.attach_state_file(&state_file).unwrap();
+        directory
+    };
+    let put = async |directory: &Directory| directory.put("db.archive/log/a", make_upload(Ok(Bytes::new()))).await;
+    let running = open("db");
+    put(&running).await.unwrap();
+    running.check_mounted().await.unwrap();
+    fs::rename(&dir, root.path().join("disk")).unwrap();
+    for directory in [&running, &open("db")] {
+        let errors = [
+            put(directory).await.unwrap_err(),
+            directory.list("", "").try_next().await.err().unwrap(),
+            directory.get("db").err().unwrap(),
+        ];
+        assert!(errors.iter().all(|error| error.kind() == UNMOUNTED_KIND), "{errors:?}");
+        assert!(directory.check_writable().is_err() && !dir.exists());
+    }
+    open("other").check_mounted().await.unwrap();
+
+    let message = running.check_mounted().await.unwrap_err().to_string();
+    let command = message.split('`').nth(1).unwrap();
+    assert!(
+        std::process::Command::new("sh")
+            .args(["-c", command])
+            .status()
+            .unwrap()
+            .success()
+    );
+    put(&running).await.unwrap();
+}
+
+#[test]
+fn frozen_format_of_state_files() {
+    fixtures::check_message::<SeenRepository>("file-backup-directory");
+    let file = tempfile::NamedTempFile::new().unwrap();
+    SEEN_FORMAT.write_unsynced(file.path(), &()).unwrap();
+    fixtures::check_encodings(
+        "state-files-of-backup",
+        [("backup-directory", fs::read(file.path()).unwrap())],
     );
 }
