@@ -36,6 +36,7 @@ pub async fn check(path: &Path) -> Result<String, Error> {
 async fn check_access(repository: &Repository) -> Result<String, Error> {
     let destination = &repository.destination;
     let location = destination.describe();
+    destination.check_key()?;
     if destination.directory().is_some() {
         destination.check_writable()?;
         return Ok(format!("backups can be written to {location}"));

@@ -5,13 +5,14 @@
 //! ```
 //!
 //! Server startup only warns about unknown fields and unset environment variables. `quorlited backup check` treats these
-//! warnings as errors.
+//! warnings as errors. If such a mistake may have turned off encryption, the node starts, but stores nothing.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use common::closest_match;
 use common::config_file::{self, ConfigObject, ConfigResult};
 use tracing::warn;
 
@@ -120,8 +121,8 @@ impl AutoBackup {
         read_and_log_warnings(path, Self::from_fields)
     }
 
-    fn from_fields(fields: &ConfigObject, path: &Path) -> ConfigResult<Self> {
-        let destination = parse_destination(fields, path, parse_timeout(fields)?)?;
+    fn from_fields(fields: &ConfigObject, source: ConfigSource<'_>) -> ConfigResult<Self> {
+        let mut destination = parse_destination(fields, source.path, parse_timeout(fields)?)?;
         let interval = fields.duration("interval")?;
         let interval =
             interval.ok_or("`interval` is missing; set it to how often to check for changes, e.g. \"10m\"")?;
@@ -138,10 +139,15 @@ impl AutoBackup {
         if is_vacuumed && archive_delay.is_some() {
             warn!("ignoring `vacuum` because `continuous` is set; vacuuming can change the rowids that the log uses");
         }
+        let is_compressed = !fields.flag("no_compress")?;
+        let is_timestamped = fields.flag("timestamp")?;
+        if destination.keys.is_empty() {
+            destination.key_mistake = find_key_mistake(fields, source.text);
+        }
         Ok(Self {
             interval,
-            is_compressed: !fields.flag("no_compress")?,
-            is_timestamped: fields.flag("timestamp")?,
+            is_compressed,
+            is_timestamped,
             is_vacuumed: is_vacuumed && archive_delay.is_none(),
             retention,
             archive_delay,
@@ -188,7 +194,7 @@ impl AutoRestore {
         read_and_log_warnings(path, Self::from_fields)
     }
 
-    fn from_fields(fields: &ConfigObject, path: &Path) -> ConfigResult<Self> {
+    fn from_fields(fields: &ConfigObject, ConfigSource { path, .. }: ConfigSource<'_>) -> ConfigResult<Self> {
         let mut source = parse_destination(fields, path, DEFAULT_REQUEST_TIMEOUT)?;
         // The log is always restored. The field is accepted, so that one file can serve both flags.
         fields.flag("continuous")?;
@@ -219,7 +225,7 @@ impl AutoRestore {
 /// Reads the storage location and encryption keys from a configuration file, and ignores the file's backup and restore
 /// settings.
 pub(crate) fn read_destination(path: &Path) -> Result<Destination, Error> {
-    read_config_file(path, OnUnsetVariable::Warn, |fields| {
+    read_config_file(path, OnUnsetVariable::Warn, |fields, _| {
         parse_destination(fields, path, parse_timeout(fields)?)
     })
 }
@@ -251,6 +257,39 @@ fn parse_destination(fields: &ConfigObject, path: &Path, timeout: Duration) -> C
     Destination::new(&kind, &sub, keys, timeout)
 }
 
+/// Returns the sign that a file without a key was meant to have one. All known fields must have been read.
+fn find_key_mistake(fields: &ConfigObject, text: &str) -> Option<String> {
+    for field in fields.list_unknown_fields() {
+        let path = field.path.to_lowercase();
+        let is_meant_as_key = match path.strip_prefix("sub.") {
+            // The credentials in `sub` have keys too.
+            Some(name) => name.contains("crypt") || closest_match(name, ["key_file"]).is_some(),
+            None => path.contains("key") || path.contains("crypt") || field.suggestion.as_deref() == Some("key_file"),
+        };
+        if is_meant_as_key {
+            return Some(format!(
+                "`{}` is an unknown field; name the key in the top-level field `key_file`",
+                field.path
+            ));
+        }
+    }
+    // Only a literal empty string turns encryption off. It stays empty if every variable has a value.
+    let filled = config_file::expand_variables_with(text, |name| {
+        let value = std::env::var(name).ok().filter(|value| !value.trim().is_empty());
+        value.unwrap_or_else(|| "0".to_owned())
+    });
+    let key_file = ConfigObject::parse(&filled).and_then(|filled| filled.string("key_file"));
+    let is_off = !fields.has_field("key_file") || key_file.is_ok_and(|name| name.is_empty());
+    (!is_off).then(|| "the environment variable in `key_file` is unset or empty".to_owned())
+}
+
+/// A configuration file, with its text before the variables are replaced.
+#[derive(Clone, Copy)]
+struct ConfigSource<'s> {
+    path: &'s Path,
+    text: &'s str,
+}
+
 /// Either kind of configuration file, for `quorlited backup check`.
 pub(crate) enum AnyConfig {
     Backup(AutoBackup),
@@ -260,14 +299,14 @@ pub(crate) enum AnyConfig {
 impl AnyConfig {
     /// Reads a file and infers its kind from its fields. Unlike server startup, this treats warnings as errors.
     pub fn read(path: &Path) -> Result<Self, Error> {
-        read_config_file(path, OnUnsetVariable::Fail, |fields| {
+        read_config_file(path, OnUnsetVariable::Fail, |fields, source| {
             let is_backup = BACKUP_ONLY_FIELDS.iter().any(|name| fields.has_field(name));
             let config = if is_backup {
-                AutoBackup::from_fields(fields, path).map(Self::Backup)?
+                AutoBackup::from_fields(fields, source).map(Self::Backup)?
             } else {
                 // Register `interval` as a known field, so that the warning for a misspelling can suggest it.
                 fields.duration("interval")?;
-                AutoRestore::from_fields(fields, path).map(Self::Restore)?
+                AutoRestore::from_fields(fields, source).map(Self::Restore)?
             };
             let warnings = fields.warnings();
             if warnings.is_empty() {
@@ -280,9 +319,12 @@ impl AnyConfig {
 }
 
 /// Like [`read_config_file`], but also logs a warning for each unknown field or suspicious value.
-fn read_and_log_warnings<T>(path: &Path, parse: fn(&ConfigObject, &Path) -> ConfigResult<T>) -> Result<T, Error> {
-    read_config_file(path, OnUnsetVariable::Warn, |fields| {
-        parse(fields, path).inspect(|_| fields.log_warnings(&path.display().to_string()))
+fn read_and_log_warnings<T>(
+    path: &Path,
+    parse: fn(&ConfigObject, ConfigSource<'_>) -> ConfigResult<T>,
+) -> Result<T, Error> {
+    read_config_file(path, OnUnsetVariable::Warn, |fields, source| {
+        parse(fields, source).inspect(|_| fields.log_warnings(&path.display().to_string()))
     })
 }
 
@@ -297,7 +339,7 @@ enum OnUnsetVariable {
 fn read_config_file<T>(
     path: &Path,
     on_unset: OnUnsetVariable,
-    parse: impl FnOnce(&ConfigObject) -> ConfigResult<T>,
+    parse: impl FnOnce(&ConfigObject, ConfigSource<'_>) -> ConfigResult<T>,
 ) -> Result<T, Error> {
     let text = std::fs::read_to_string(path).map_err(Error::file(format!("read {}", path.display())))?;
     let invalid = |reason| Error::Config {
@@ -316,7 +358,8 @@ fn read_config_file<T>(
     for variable in unset {
         warn!(path = %path.display(), variable, "environment variable is not set; using an empty string");
     }
-    let value = ConfigObject::parse(&config_file::expand(&text)).and_then(|fields| parse(&fields));
+    let value = ConfigObject::parse(&config_file::expand(&text))
+        .and_then(|fields| parse(&fields, ConfigSource { path, text: &text }));
     value.map_err(invalid)
 }
 

@@ -246,7 +246,10 @@ impl Scheduler {
                 );
                 Finding::new(ProblemKind::BackupDestinationsDiffer, description).with_node(&member.peer.name)
             });
-        self.reporter.report(findings);
+        // A follower reports this too, before it becomes the leader.
+        let key_error = self.config.repository.destination.check_key().err();
+        let key_finding = key_error.map(|error| Finding::new(ProblemKind::BackupFailing, error.to_string()));
+        self.reporter.report(findings.chain(key_finding));
         self.node().backups().publish_report(BackupReport {
             destination: own,
             status,

@@ -55,6 +55,8 @@ pub(crate) struct Destination {
     location: String,
     /// The first key encrypts uploads, and any key may decrypt downloads. If empty, encryption is disabled.
     pub keys: Vec<EncryptionKey>,
+    /// Why `keys` is probably empty by mistake. Nothing is uploaded then.
+    pub key_mistake: Option<String>,
     /// Number of bytes that all downloads have received, as a measure of their progress.
     pub received_bytes: AtomicU64,
     /// Whether the bucket copies objects itself. Not every S3-compatible service does.
@@ -102,6 +104,7 @@ impl Destination {
             name: name.to_owned(),
             location,
             keys,
+            key_mistake: None,
             received_bytes: AtomicU64::new(0),
             can_copy: OnceCell::new(),
         })
@@ -118,6 +121,16 @@ impl Destination {
     /// Fails if the destination is a local directory that cannot be created or written to.
     pub fn check_writable(&self) -> Result<(), Error> {
         self.directory().map_or(Ok(()), Directory::check_writable)
+    }
+
+    /// Fails if uploads would be unencrypted by mistake.
+    pub fn check_key(&self) -> Result<(), Error> {
+        match &self.key_mistake {
+            Some(mistake) => Err(Error::Invalid(format!(
+                "refusing to store unencrypted backups: {mistake}; correct the -auto-backup file, and restart the node"
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// Makes a local directory remember in the state file at `path` that it has held the repository.
@@ -279,6 +292,7 @@ impl Destination {
     /// Uploads an object. An existing object of that name is replaced only on success, so an error or cancellation
     /// leaves the old object intact. `estimated_bytes` determines the part size of a multipart upload.
     async fn put_raw(&self, name: &str, body: Chunks<'_>, estimated_bytes: u64) -> Result<(), Error> {
+        self.check_key()?;
         let path = self.object_path(name);
         let put = match &self.storage {
             Storage::Object(bucket) => bucket.put(&path, body, estimated_bytes).await,

@@ -36,6 +36,14 @@ pub struct ConfigObject {
     state: Rc<RefCell<ParseState>>,
 }
 
+/// A field that the parser has not read.
+pub struct UnknownField {
+    /// The field's full name, e.g. `sub.buckit`.
+    pub path: String,
+    /// A missing field with a similar name.
+    pub suggestion: Option<String>,
+}
+
 /// State that all objects of one file share during parsing.
 #[derive(Default)]
 struct ParseState {
@@ -66,7 +74,12 @@ impl ConfigObject {
     /// fields, because any field that has not been read counts as unknown.
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = self.state.borrow().warnings.clone();
-        self.report_unknown_fields(&mut warnings);
+        for UnknownField { path, suggestion } in self.list_unknown_fields() {
+            warnings.push(match suggestion {
+                Some(suggestion) => format!("unknown field `{path}`; did you mean `{suggestion}`?"),
+                None => format!("unknown field `{path}`"),
+            });
+        }
         warnings
     }
 
@@ -77,21 +90,22 @@ impl ConfigObject {
         }
     }
 
-    fn report_unknown_fields(&self, warnings: &mut Vec<String>) {
+    /// Returns the fields that have not been read, including those of nested objects.
+    pub fn list_unknown_fields(&self) -> Vec<UnknownField> {
+        let mut unknown = Vec::new();
         let known_fields = &self.state.borrow().known_fields;
         for (name, value) in &self.fields {
             let path = format!("{}{name}", self.path);
             if !known_fields.contains(&path) {
                 let siblings = known_fields.iter().filter_map(|path| path.strip_prefix(&self.path));
                 let missing = siblings.filter(|known| !known.contains('.') && !self.has_field(known));
-                warnings.push(match closest_match(name, missing) {
-                    Some(suggestion) => format!("unknown field `{path}`; did you mean `{suggestion}`?"),
-                    None => format!("unknown field `{path}`"),
-                });
+                let suggestion = closest_match(name, missing).map(str::to_owned);
+                unknown.push(UnknownField { path, suggestion });
             } else if let Value::Object(fields) = value {
-                self.nested_object(name, fields).report_unknown_fields(warnings);
+                unknown.extend(self.nested_object(name, fields).list_unknown_fields());
             }
         }
+        unknown
     }
 
     /// Returns whether the object has the field `name`, without marking the field as known.

@@ -5,18 +5,20 @@ use std::time::Duration;
 
 use common::config_file::{ConfigObject, ConfigResult};
 
-use crate::config::{AnyConfig, AutoBackup, AutoRestore, read_destination};
+use crate::config::{AnyConfig, AutoBackup, AutoRestore, ConfigSource, read_destination};
 use crate::retention::Retention;
 
 const S3_SUB_FIELD: &str = r#""sub": {"region": "eu-north-1", "bucket": "nightly", "path": "db/main.sqlite", "access_key_id": "k",
                     "secret_access_key": "SECRET"}"#;
 
 fn parse_backup(text: &str) -> ConfigResult<AutoBackup> {
-    AutoBackup::from_fields(&ConfigObject::parse(text)?, Path::new("config.json"))
+    let path = Path::new("config.json");
+    AutoBackup::from_fields(&ConfigObject::parse(text)?, ConfigSource { path, text })
 }
 
 fn parse_restore(text: &str) -> ConfigResult<AutoRestore> {
-    AutoRestore::from_fields(&ConfigObject::parse(text)?, Path::new("config.json"))
+    let path = Path::new("config.json");
+    AutoRestore::from_fields(&ConfigObject::parse(text)?, ConfigSource { path, text })
 }
 
 #[test]
@@ -181,4 +183,35 @@ fn check_rejects_mistakes_that_startup_only_logs() {
         r#"{{"version": 1, "type": "s3", "interval": "1m", "continuous": true, "delay": "2s", {S3_SUB_FIELD}}}"#
     );
     assert_eq!(check(&valid), None);
+}
+
+#[tokio::test]
+async fn nothing_is_stored_if_a_mistake_has_turned_off_encryption() {
+    let dir = tempfile::tempdir().unwrap();
+    let [path, backups] = ["backup.json", "backups"].map(|name| dir.path().join(name));
+    crate::create_key_file(&dir.path().join("backup.key")).unwrap();
+    for (fields, sub_fields, is_refused) in [
+        (r#""keyfile": "backup.key","#, "", true),
+        (r#""kye_file": "backup.key","#, "", true),
+        (r#""EncryptionKey": "backup.key","#, "", true),
+        ("", r#""key_file": "backup.key","#, true),
+        (r#""key_file": "$UNSET_KEY_PATH","#, "", true),
+        (r#""key_file": "", "note": "$UNSET_NOTE","#, "", false),
+        (r#""keepDay": 3, "keep_lst": 1,"#, r#""secret_key": "SECRET","#, false),
+        (r#""key_file": "backup.key", "keyfile": "old.key","#, "", false),
+    ] {
+        let sub = format!(r#"{{{sub_fields} "dir": "{}", "name": "db"}}"#, backups.display());
+        std::fs::write(
+            &path,
+            format!(r#"{{"type": "file", "interval": "1h", {fields} "sub": {sub}}}"#),
+        )
+        .unwrap();
+        let config = AutoBackup::read(&path).unwrap();
+        let stored = config.repository.put_marker().await;
+        assert_eq!(
+            (stored.is_err(), backups.exists()),
+            (is_refused, !is_refused),
+            "{fields}{sub_fields}"
+        );
+    }
 }

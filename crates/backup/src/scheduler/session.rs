@@ -206,6 +206,7 @@ impl<'s> Session<'s> {
 
     /// Fails if nothing can be stored, so that even an idle leader reports it. The location may be empty afterward.
     pub async fn check_destination(&self) -> Result<(), Error> {
+        self.repository().destination.check_key()?;
         let checked = self.repository().destination.check_mounted().await;
         if checked.is_err() {
             self.invalidate().await;

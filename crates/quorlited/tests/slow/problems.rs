@@ -48,6 +48,8 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::NameResolutionFailing, |it| bootstrap_without_peer(it).boxed_local()),
     (ProblemKind::NodeRemoved, |it| remove_node(it).boxed_local()),
     (ProblemKind::BackupFailing, |it| fail_uploads(it, r#""interval": "1s","#, Fault::Hang).boxed_local()),
+    (ProblemKind::BackupFailing, |it| misspell_key_file(it).boxed_local()),
+    (ProblemKind::BackupFailing, |it| unmount_idle_backup_directory(it).boxed_local()),
     (ProblemKind::BackupOverdue, |it| fail_uploads(it, r#""interval": "1s","#, Fault::Status(403)).boxed_local()),
     (ProblemKind::BackupOverdue, |it| block_backup_directory(it).boxed_local()),
     (ProblemKind::BackupConflict, |it| share_backup_location(it).boxed_local()),
@@ -266,6 +268,37 @@ async fn reuse_address_after_a_join(expected: Expected) {
     assert!(!written.contains("error"), "{written}");
     let removed = other.send(Method::DELETE, "/remove", &[], r#"{"id":"replica"}"#).await;
     assert_eq!(removed.status, 200, "{}", removed.body);
+    expected.assert_disappears(&node).await;
+}
+
+/// Writes an `-auto-backup` file with the additional `fields` for the directory `backups`, and returns its path.
+fn write_directory_config(backups: &Path, fields: &str) -> String {
+    let path = backups.with_extension("json");
+    let sub = json!({"dir": backups, "name": "db.gz"});
+    std::fs::write(
+        &path,
+        format!(r#"{{"type": "file", "interval": "24h", {fields} "sub": {sub}}}"#),
+    )
+    .unwrap();
+    path.to_str().unwrap().to_owned()
+}
+
+async fn misspell_key_file(expected: Expected) {
+    let (temp_dir, dir) = temp_data_dir();
+    let config = write_directory_config(&temp_dir.path().join("backups"), r#""keyfile": "backup.key","#);
+    let node = TestServer::start(&dir, &["-auto-backup", &config]).await;
+    expected.assert_appears(&node, "`keyfile` is an unknown field").await;
+}
+
+async fn unmount_idle_backup_directory(expected: Expected) {
+    let (temp_dir, dir) = temp_data_dir();
+    let [backups, disk] = ["backups", "disk"].map(|name| temp_dir.path().join(name));
+    let node = TestServer::start(&dir, &["-auto-backup", &write_directory_config(&backups, "")]).await;
+    node.post_text("/db/execute", CREATE_TABLE).await;
+    node.post_text("/quorlite/backups", "").await;
+    std::fs::rename(&backups, &disk).unwrap();
+    expected.assert_appears(&node, "mkdir -p").await;
+    std::fs::rename(&disk, &backups).unwrap();
     expected.assert_disappears(&node).await;
 }
 
