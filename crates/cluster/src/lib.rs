@@ -27,6 +27,7 @@
 //!  bootstrap               forms a new cluster
 //!  client                  sends requests to other nodes
 //!  message, secret         the RPC messages and the cluster secret
+//!  join_policy             which new members a node accepts
 //!  search_status           the progress of the search, for `/status` and `/readyz`
 //!  membership, error       this node's own membership, and errors
 //! ```
@@ -47,6 +48,7 @@ mod error;
 mod formation;
 pub mod founding;
 pub mod join;
+mod join_policy;
 mod membership;
 pub mod message;
 mod plan;
@@ -62,6 +64,7 @@ pub use crate::bootstrap::Bootstrap;
 pub use crate::client::PeerClient;
 pub use crate::error::{Error, OtherCluster};
 pub use crate::formation::Formation;
+pub use crate::join_policy::JoinPolicy;
 pub use crate::plan::FormationPlan;
 pub use crate::secret::SecretFile;
 pub use crate::server::PeerServer;

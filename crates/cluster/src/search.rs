@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use net::BoxFuture;
+use service::peers::PeerError;
 use store::Node;
 use store::member::{LeaderState, Peer};
 use store::problems::{ProblemKind, Watchdog};
@@ -179,7 +180,7 @@ impl ClusterSearch<'_> {
             let has_cluster = self.formation.node.membership().is_initialized()
                 || self.formation.bootstrap.existing_member().is_some();
             if self.formation.is_voter && !targets.is_empty() && !has_cluster {
-                self.announce_to_targets(&responders).await;
+                reasons.extend(self.announce_to_targets(&responders).await);
                 reasons.extend(self.run_bootstrap_round(targets.len()).await?);
             }
             reasons.insert(0, self.describe_progress(&looked_up));
@@ -304,23 +305,23 @@ impl ClusterSearch<'_> {
         })
     }
 
-    async fn announce_to_targets(&self, targets: &[String]) {
+    /// Announces that this node is waiting to bootstrap, and returns the rejections.
+    async fn announce_to_targets(&self, targets: &[String]) -> Vec<String> {
         let me = self.formation.node.peer();
         let notify = NotifyRequest {
             peer: Some(me.into()),
             expect: self.formation.bootstrap.expect as u64,
         };
         let requests = targets.iter().map(async |target| {
-            if let Err(error) = self
-                .formation
-                .client
-                .notify(target, notify.clone(), self.formation.client.request_timeout())
+            let client = &self.formation.client;
+            let error = client
+                .notify(target, notify.clone(), client.request_timeout())
                 .await
-            {
-                debug!(%target, %error, "could not send bootstrap announcement");
-            }
+                .err()?;
+            debug!(%target, %error, "could not send bootstrap announcement");
+            matches!(error, PeerError::Rejected { .. }).then(|| error.to_string())
         });
-        join_all(requests).await;
+        join_all(requests).await.into_iter().flatten().collect()
     }
 
     /// Runs one round of the bootstrap protocol. Returns the errors of any failed reservation requests.

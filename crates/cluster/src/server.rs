@@ -37,11 +37,13 @@ use tracing::{debug, warn};
 use crate::bootstrap::Bootstrap;
 use crate::client::PeerClient;
 use crate::join::{self, JoinOutcome};
+use crate::join_policy::JoinPolicy;
 use crate::membership::standing;
 use crate::message::{
     Done, FRAGMENT_BYTES_MAX, Fragment, PayloadKind, PeerRequest, PeerRequestKind, PeerResponse, PeerResponseKind,
     ResponseHead, WINDOW_FRAGMENTS,
 };
+use crate::secret::SecretRecord;
 
 /// Maximum number of concurrent requests per connection. Excess requests are rejected instead of applying backpressure,
 /// because the server must keep reading frames to receive window updates.
@@ -71,6 +73,7 @@ pub struct PeerServer {
     bootstrap: Arc<Bootstrap>,
     client: PeerClient,
     is_open: watch::Receiver<bool>,
+    join_policy: JoinPolicy,
     metrics: Arc<ServerMetrics>,
     last_warning: Arc<Mutex<Option<Instant>>>,
 }
@@ -164,6 +167,7 @@ impl PeerServer {
             bootstrap,
             client,
             is_open: watch::channel(true).1,
+            join_policy: JoinPolicy::Open,
             last_warning: Arc::default(),
         }
     }
@@ -172,6 +176,11 @@ impl PeerServer {
     /// are not delayed, because other nodes need them for [`crate::split::check_at_startup`].
     pub fn with_open_signal(self, is_open: watch::Receiver<bool>) -> Self {
         Self { is_open, ..self }
+    }
+
+    /// Restricts the new members that this node admits, or forms a cluster with.
+    pub fn with_join_policy(self, join_policy: JoinPolicy) -> Self {
+        Self { join_policy, ..self }
     }
 
     /// Serves one connection on [`Channel::Service`] or [`Channel::Admission`] until it closes. Requests
@@ -281,7 +290,8 @@ impl PeerServer {
             _ => None,
         };
         let response = if is_unauthenticated {
-            self.handle_unauthenticated(kind, from).await
+            let refusal = self.join_policy.find_refusal(access.allows_anonymous(permission));
+            self.handle_unauthenticated(kind, from, refusal).await
         } else {
             self.handle_cluster_request(kind, from).await
         };
@@ -366,24 +376,44 @@ impl PeerServer {
     }
 
     /// Handles a request from a node that may not be a cluster member. A valid join request returns the cluster secret
-    /// but does not change the membership.
-    async fn handle_unauthenticated(&self, kind: Option<PeerRequestKind>, from: SocketAddr) -> PeerResponseKind {
+    /// but does not change the membership. `refusal` is why the node may not become a member, if it may not.
+    async fn handle_unauthenticated(
+        &self,
+        kind: Option<PeerRequestKind>,
+        from: SocketAddr,
+        refusal: Option<&str>,
+    ) -> PeerResponseKind {
         if let Some(PeerRequestKind::Describe(_)) = kind {
             return self.handle_probe();
         }
         if self.node.membership().is_initialized() && self.is_open.clone().wait_for(|is_open| *is_open).await.is_err() {
             return PeerResponseKind::NoLeader(Done {});
         }
+        let is_bootstrap = matches!(kind, Some(PeerRequestKind::Notify(_) | PeerRequestKind::Reserve(_)));
+        if let Some(refusal) = refusal.filter(|_| is_bootstrap && !self.node.membership().is_initialized()) {
+            return PeerResponseKind::rejected(refusal);
+        }
         let Some(PeerRequestKind::Join(join)) = kind else {
             return self.handle_cluster_request(kind, from).await;
         };
         self.metrics.joins.inc();
-        match join::validate_join(&self.node, &self.client, &join).await {
-            Ok(_) => match self.bootstrap.secret() {
-                Some(secret) => PeerResponseKind::Admitted(secret),
-                None => PeerResponseKind::rejected(crate::error::Error::NoSecret.to_string()),
-            },
-            Err(response) => response.into(),
+        if let Err(response) = join::validate_join(&self.node, &self.client, &join).await {
+            return response.into();
+        }
+        if let Some(refusal) = refusal {
+            let members = self.node.membership().members();
+            let mut claimed = join.peer.iter().chain(&join.former);
+            if claimed.any(|peer| members.iter().any(|member| member.peer.id.0 == peer.id)) {
+                // Anyone can claim a member's identity, so withhold the secret. The member has it, and proves that with
+                // its second request.
+                return PeerResponseKind::Admitted(SecretRecord::default());
+            }
+            self.warn_unauthorized(from, Permission::Join);
+            return PeerResponseKind::rejected(refusal);
+        }
+        match self.bootstrap.secret() {
+            Some(secret) => PeerResponseKind::Admitted(secret),
+            None => PeerResponseKind::rejected(crate::error::Error::NoSecret.to_string()),
         }
     }
 

@@ -94,6 +94,11 @@ pub struct Connector {
 }
 
 impl TlsOptions {
+    /// Returns whether clients must have a certificate, but anyone can get a valid one from a public CA.
+    pub fn trusts_public_clients(&self) -> bool {
+        self.verifies_clients && self.ca.is_none() && self.common_name.is_none()
+    }
+
     /// Creates an acceptor that offers `protocols` through ALPN, in order of preference. Pass an empty list if the port
     /// has only one protocol.
     pub fn create_acceptor(&self, protocols: &[&str]) -> Result<Acceptor, Error> {

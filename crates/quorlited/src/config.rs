@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use cluster::JoinPolicy;
 use common::duration;
 use net::tls;
 use service::{ReadLevel, queue, read};
@@ -134,6 +135,24 @@ pub enum ConfigError {
 }
 
 impl Config {
+    /// Returns which new members this node accepts.
+    pub fn join_policy(&self) -> JoinPolicy {
+        let verifies_clients = |tls: &Option<tls::TlsOptions>| tls.as_ref().is_some_and(|tls| tls.verifies_clients);
+        let authenticates_nodes = verifies_clients(&self.cluster.tls) || self.cluster.secret_file.is_some();
+        if self
+            .cluster
+            .tls
+            .as_ref()
+            .is_some_and(tls::TlsOptions::trusts_public_clients)
+        {
+            JoinPolicy::Closed
+        } else if verifies_clients(&self.http.tls) && !authenticates_nodes {
+            JoinPolicy::RequireUser
+        } else {
+            JoinPolicy::Open
+        }
+    }
+
     /// Returns how long an exchange with another node may make no progress; see [`net::progress_timeout`].
     pub fn progress_timeout(&self) -> Duration {
         self.store.progress_timeout()
@@ -562,7 +581,12 @@ fn check_tls_flags(parsed: &ParsedArgs) -> CheckResult {
             )?;
         }
     }
-    Ok(())
+    // The same mistake between nodes is only a problem, because a node that does not start can cost the quorum.
+    reject_if(
+        build_tls_options(parsed, "http").is_some_and(|tls| tls.trusts_public_clients()),
+        "-http-verify-client requires -http-ca-cert or -http-verify-common-name, because anyone can get a certificate \
+         from a public CA",
+    )
 }
 
 fn check_addresses(parsed: &ParsedArgs) -> CheckResult {

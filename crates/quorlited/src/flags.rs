@@ -431,7 +431,7 @@ pub const ALL_FLAGS: &[Flag] = &[
          changes"),
     supported_flag("http-key", Text, "", "path to the private key for -http-cert"),
     supported_flag("http-ca-cert", Text, "", "path to the CA certificates used to verify HTTP client certificates; defaults to the system trust store"),
-    supported_flag("http-verify-client", Bool, "false", "require HTTP clients to present a valid certificate (mutual TLS)"),
+    supported_flag("http-verify-client", Bool, "false", "require HTTP clients to present a valid certificate (mutual TLS); requires -http-ca-cert or -http-verify-common-name"),
     supported_flag("http-verify-common-name", Text, "", "common name (CN) that HTTP client certificates must have; requires -http-verify-client"),
     supported_flag("node-cert", Text, "", "path to this node's TLS certificate; enables TLS between nodes; the certificate is reloaded when the file \
          changes"),

@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use auth::AccessControl;
 use backup::status::BackupStatus;
+use cluster::JoinPolicy;
 use common::certificate_time::format_unix_time;
 use common::duration::format_duration;
 use net::{NodeSecrets, TcpTransport, tls};
@@ -31,6 +32,7 @@ pub struct ProcessChecks {
     pub transport: TcpTransport,
     /// The acceptors of the ports that use TLS, by port name.
     pub tls_ports: Vec<(&'static str, tls::Acceptor)>,
+    pub join_policy: JoinPolicy,
 }
 
 impl ProcessChecks {
@@ -52,6 +54,10 @@ impl ProcessChecks {
             }
             let mut findings = self.check_host_names();
             findings.extend(self.check_backup_age());
+            if self.join_policy == JoinPolicy::Closed {
+                let description = "-node-verify-client has no CA file, so this node refuses new members";
+                findings.push(Finding::new(ProblemKind::NodeCaMissing, description));
+            }
             findings.extend(self.queries.find_stuck_reads());
             if self.access.is_enabled() || !self.tls_ports.is_empty() {
                 let checks = Arc::clone(&self);

@@ -179,6 +179,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
         backup_status: backend.backups.status().clone(),
         transport,
         tls_ports: listeners.tls_ports,
+        join_policy: config.join_policy(),
     };
     checks.start();
 
@@ -189,6 +190,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let bootstrap = Bootstrap::open(dir, node.peer().clone(), expect, client.clone(), secret_file);
     let bootstrap = Arc::new(bootstrap.map_err(error_with_causes)?);
     let server = PeerServer::new(node.clone(), service.clone(), Arc::clone(&bootstrap), client.clone());
+    let server = server.with_join_policy(config.join_policy());
     let (inter_node, is_open) = serve_inter_node(listeners.inter_node, node.clone(), server);
     let prepare = async {
         let checked = split::check_at_startup(&join_method.plan, expect, &node, &client, &config.service.api_url).await;

@@ -56,6 +56,10 @@ const INVALID_COMMAND_LINES: &[(&str, &str)] = &[
         "-http-verify-client d",
         "-http-verify-client requires -http-cert and -http-key",
     ),
+    (
+        "-http-cert c -http-key k -http-verify-client d",
+        "-http-verify-client requires -http-ca-cert or -http-verify-common-name, because anyone can get a certificate from a public CA",
+    ),
     ("-node-ca-cert c d", "-node-ca-cert requires -node-cert and -node-key"),
     ("-node-no-verify d", "-node-no-verify requires -node-cert and -node-key"),
     (

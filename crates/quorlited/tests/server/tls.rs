@@ -18,7 +18,7 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName}
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use crate::cluster::assert_same_responses;
-use crate::support::cluster::TestCluster;
+use crate::support::cluster::{QUICK_JOIN_FLAGS, TestCluster};
 use crate::support::server::{run_quorlited, temp_data_dir};
 
 /// A temporary directory of test certificates. [`Certificates::expand_args`] replaces each `@` in a command line with
@@ -188,6 +188,71 @@ async fn nodes_verify_each_other_with_mutual_tls() {
         .wait_for_log(r#"certificate has common name "client""#)
         .await;
     first.assert_join_fails(&flags_for("stranger"), "TLS").await;
+}
+
+#[tokio::test]
+async fn client_certificates_alone_admit_members_but_no_new_nodes() {
+    let certificates = Certificates::generate(&["node"]);
+    let mutual = certificates
+        .expand_args("-http-cert @/node.pem -http-key @/node.key -http-ca-cert @/ca.pem -http-verify-client");
+    let mutual = Vec::from_iter(mutual.iter().map(String::as_str));
+    let [first_dir, member_dir, new_dir] = ["first", "member", "new"].map(|name| certificates.0.path().join(name));
+    let first_at = Addresses::free();
+    let first = TestServer::spawn(&first_dir, &first_at, &[]);
+    first.wait_ready().await;
+    let join = ["-node-id=member", "-raft-non-voter", "-join", &first_at.raft];
+    TestServer::start(&member_dir, &join).await.stop().await;
+    first.stop().await;
+    let first = TestServer::spawn(&first_dir, &first_at, &mutual)
+        .with_tls(Some(certificates.make_connector("ca", Some("node"))));
+    first.wait_ready().await;
+    // The member joins again, even at another address.
+    let member_at = Addresses::free();
+    let member = TestServer::spawn(&member_dir, &member_at, &join);
+    member.wait_for_log("joined cluster").await;
+    member.wait_ready().await;
+    member.stop().await;
+
+    let join = [&join[..], &QUICK_JOIN_FLAGS].concat();
+    let mut new = TestServer::spawn(&new_dir, &Addresses::free(), &join);
+    assert_eq!(new.wait_for_exit().await.code(), Some(1));
+    assert!(new.log().contains("does not authenticate its nodes"), "{}", new.log());
+    // A member's identity is not enough to receive the secret.
+    std::fs::remove_file(member_dir.join("secret")).unwrap();
+    let mut member = TestServer::spawn(&member_dir, &member_at, &join);
+    assert_eq!(member.wait_for_exit().await.code(), Some(1));
+    assert!(!member_dir.join("secret").exists() && !new_dir.join("secret").exists());
+}
+
+#[tokio::test]
+async fn client_certificates_alone_prevent_a_bootstrap() {
+    let certificates = Certificates::generate(&["node"]);
+    let addresses = [Addresses::free(), Addresses::free()];
+    let args = certificates.expand_args(&format!(
+        "-http-cert @/node.pem -http-key @/node.key -http-ca-cert @/ca.pem -http-verify-client -bootstrap-expect 2 \
+         -join {},{}",
+        addresses[0].raft, addresses[1].raft
+    ));
+    let args = Vec::from_iter(args.iter().map(String::as_str));
+    let nodes =
+        [0, 1].map(|nth| TestServer::spawn(&certificates.0.path().join(nth.to_string()), &addresses[nth], &args));
+    nodes[0].wait_for_log("new members are refused").await;
+}
+
+#[tokio::test]
+async fn raft_port_that_trusts_the_public_cas_refuses_new_members() {
+    let certificates = Certificates::generate(&["node"]);
+    let args = certificates.expand_args("-node-cert @/node.pem -node-key @/node.key -node-verify-client");
+    let args = Vec::from_iter(args.iter().map(String::as_str));
+    let public_cas = certificates.expand_args("export SSL_CERT_FILE=@/ca.pem").join(" ");
+    let (temp_dir, dir) = temp_data_dir();
+    let first = SeedNode {
+        certificates: &certificates,
+        server: TestServer::start_in_shell(&public_cas, &[], &dir, &args).await,
+        _temp_dir: temp_dir,
+    };
+    let stranger = "-node-cert @/node.pem -node-key @/node.key -node-ca-cert @/ca.pem";
+    first.assert_join_fails(stranger, "trusts every public CA").await;
 }
 
 #[tokio::test]

@@ -69,6 +69,7 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::CdcChangesDropped, |it| drop_changes(it).boxed_local()),
     (ProblemKind::DiscoveryFailing, |it| hang_consul(it).boxed_local()),
     (ProblemKind::UsersFileInvalid, |it| break_users_file(it).boxed_local()),
+    (ProblemKind::NodeCaMissing, |it| omit_node_ca(it).boxed_local()),
     (ProblemKind::CertificateExpiring, |it| expire_certificate(it, SystemTime::now() + DAY, "raft port expires in 23 hours").boxed_local()),
     (ProblemKind::CertificateExpired, |it| expire_certificate(it, UNIX_EPOCH + 10_957 * DAY, "has expired (not valid after 2000-01-01T00:00:00Z)").boxed_local()),
 ];
@@ -679,6 +680,23 @@ async fn expire_certificate(expected: Expected, not_after: SystemTime, descripti
     expected.assert_appears(&node, description).await;
     write_certificate(&certificate_path, &key, SystemTime::now() + 365 * DAY);
     expected.assert_disappears(&node).await;
+}
+
+async fn omit_node_ca(expected: Expected) {
+    let (temp_dir, dir) = temp_data_dir();
+    let key = KeyPair::generate().unwrap();
+    let [key_path, certificate] = ["node.key", "node.pem"].map(|name| temp_dir.path().join(name).display().to_string());
+    std::fs::write(&key_path, key.serialize_pem()).unwrap();
+    write_certificate(certificate.as_ref(), &key, SystemTime::now() + 365 * DAY);
+    let args = [
+        "-node-cert",
+        &certificate,
+        "-node-key",
+        &key_path,
+        "-node-verify-client",
+    ];
+    let node = TestServer::start(&dir, &args).await;
+    expected.assert_appears(&node, "refuses new members").await;
 }
 
 fn write_certificate(path: &Path, key: &KeyPair, not_after: SystemTime) {

@@ -112,6 +112,11 @@ problem_kinds! {
         "replace the certificate; no restart is needed",
         "docs/operations/tls.md#certificate-rotation",
     }
+    NodeCaMissing("node_ca_missing", Critical, 0) {
+        "Raft port trusts every public CA",
+        "restart the node with -node-ca-cert",
+        "docs/operations/tls.md#tls-between-nodes",
+    }
     NoLeader("no_leader", Critical, 10) {
         "no leader, so writes are unavailable",
         "start the unreachable voters",
