@@ -13,6 +13,7 @@ use common::duration;
 use net::tls;
 use service::{ReadLevel, queue, read};
 use store::config::ReapTimeouts;
+use store::foreign_keys_flag::ForeignKeysFlag;
 use store::{BuiltIn, LocalExtension};
 
 use crate::flags::{ALL_FLAGS, Flag, FlagSupport, FlagValue, ParsedArgs, default_value};
@@ -52,6 +53,8 @@ pub struct Config {
     /// Whether this is a throwaway node (`-ephemeral`). If so, the caller must create a temporary directory and set
     /// `store.dir`.
     pub is_ephemeral: bool,
+    /// `-fk`, which also applies to an existing single node.
+    pub foreign_keys_flag: ForeignKeysFlag,
     /// Whether the process runs in a Kubernetes pod.
     pub is_in_kubernetes: bool,
     /// The name that clients display (`-cluster-name`).
@@ -238,6 +241,7 @@ impl Config {
             },
             log_level: parsed.text("raft-log-level").to_ascii_uppercase(),
             is_ephemeral: parsed.bool("ephemeral"),
+            foreign_keys_flag: ForeignKeysFlag(parsed.explicit_value("fk").map(|_| parsed.bool("fk"))),
             cluster_name: parse_cluster_name(parsed)?,
             is_in_kubernetes: std::env::var_os("KUBERNETES_SERVICE_HOST").is_some(),
             warnings: ignored_flag_warnings(parsed),
@@ -389,7 +393,6 @@ fn build_store_config(
     config.voter = !parsed.bool("raft-non-voter");
     config.time_zone = store::time_zone::read_system_zone();
     config.foreign_keys = parsed.bool("fk");
-    config.has_foreign_keys_flag = parsed.explicit_value("fk").is_some();
     config.extensions = parse_built_in_extensions(parsed)?;
     config.readers_max = count_flag_value(parsed, "db-max-ro-conns");
     config.snapshot_wal_bytes = parsed.uint("raft-snap-wal-size");

@@ -493,8 +493,8 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("raft-snap-wal-size", Uint, "4194304", "size of the SQLite WAL in bytes that triggers a checkpoint (four times as much on a busy leader); 0 means 8 MiB"),
     flag_with_support("raft-snap-int", Duration, "10s", "interval between checks of the snapshot thresholds; must be 0 or at least 5ms", FlagSupport::Ignored("the snapshot and checkpoint thresholds are checked after every batch of entries")),
     supported_flag("compress-snap-transport", Bool, "false", "compress the database snapshots that this node sends to other nodes"),
-    supported_flag("fk", Bool, "false", "enforce foreign key constraints; applies only when this node creates a cluster (use quorlite settings \
-         afterward)"),
+    supported_flag("fk", Bool, "false", "enforce foreign key constraints; applies when this node creates a cluster, or when you add \
+         the flag on a single node (otherwise use quorlite settings)"),
     supported_flag("disk-watermark", Uint, "67108864", "minimum free disk space in bytes; writes that grow the database are rejected when less is available"),
     supported_flag("disk-budget", Uint, "0", "maximum disk space in bytes for the WAL, log entries and temporary files that transfers, backups and reads \
          retain; they never use more than half of the free space above -disk-watermark; 0 means no other limit"),

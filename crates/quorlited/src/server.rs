@@ -197,6 +197,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
         checked
             .inspect_err(|_| crash_guard.expect_exit())
             .map_err(error_with_causes)?;
+        apply_foreign_keys_flag(&config, &node).await;
         let find_cluster = join_method.find_cluster(&node, &client);
         anyhow::Ok(backup_configs.download_backup(&node, find_cluster).await?)
     };
@@ -267,6 +268,18 @@ fn apply_resource_limits(config: &mut Config) -> Result<FileDescriptorBudget> {
     // lets the node keep appending to the Raft log on a nearly full disk.
     store::reserve_free_space(config.store.disk_watermark / 2);
     Ok(fd_budget)
+}
+
+/// Applies `-fk` if it is new, and from then on reports when it differs from the cluster setting.
+async fn apply_foreign_keys_flag(config: &Config, node: &Node) {
+    let flag = config.foreign_keys_flag;
+    if let Err(error) = flag.apply_and_record(node, &config.store.dir).await {
+        warn!(error = error_chain(&error), "could not apply or record -fk");
+    }
+    let node = node.clone();
+    tokio::spawn(restart_on_panic("-fk check", move || {
+        flag.report_difference(node.clone())
+    }));
 }
 
 /// Reads the CDC configuration, if `-cdc-config` is set.

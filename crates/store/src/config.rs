@@ -1,4 +1,4 @@
-//! Node configuration, and the comparison of a node's flags with the cluster settings.
+//! Node configuration, and the cluster settings that a node's flags request.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -7,7 +7,6 @@ use protocol::entry::ClusterSettings;
 use protocol::time_zone::TimeZone;
 use protocol::version::ClusterVersion;
 use sqlite::Extensions;
-use tracing::warn;
 
 use crate::member::RecoveryMember;
 
@@ -37,8 +36,6 @@ pub struct Config {
     pub leader_priority: i64,
     /// Whether to enforce foreign keys (`-fk`).
     pub foreign_keys: bool,
-    /// Whether `foreign_keys` was requested by the operator, as opposed to being the default.
-    pub has_foreign_keys_flag: bool,
     /// The SQLite extensions that are available on this node.
     pub extensions: Vec<sqlite::LocalExtension>,
     /// Resource limits for statements. They must be the same on every node.
@@ -136,7 +133,6 @@ impl Config {
             election_timeout: Duration::from_millis(500),
             leader_priority: 0,
             foreign_keys: false,
-            has_foreign_keys_flag: false,
             extensions: Vec::new(),
             limits: sqlite::SqlLimits::default(),
             write_timeout: Duration::from_secs(60),
@@ -220,12 +216,10 @@ pub struct ReapTimeouts {
 /// The cluster settings that this node's flags request.
 ///
 /// A cluster's first command initializes its settings from the flags of the leader at that time. From then on the
-/// settings are replicated state. A node with different flags uses the cluster settings, and logs which of its flags
-/// are ignored.
+/// settings are replicated state. A node with different flags uses the cluster settings.
 #[derive(Clone, Debug)]
 pub(crate) struct FlagSettings {
     settings: ClusterSettings,
-    has_foreign_keys_flag: bool,
 }
 
 impl FlagSettings {
@@ -241,27 +235,11 @@ impl FlagSettings {
                 pauses_writes: false,
                 time_zone: Some(config.time_zone.clone()),
             },
-            has_foreign_keys_flag: config.has_foreign_keys_flag,
         }
     }
 
     /// Returns the settings that this node proposes if its cluster has no settings yet.
     pub(crate) fn settings(&self) -> &ClusterSettings {
         &self.settings
-    }
-
-    /// Warns if `-fk` was passed, and is ignored because it differs from the cluster setting.
-    /// [`crate::node::extensions`] does the same for the extension flags.
-    pub(crate) fn warn_if_ignored(&self, cluster_settings: &ClusterSettings) {
-        if self.has_foreign_keys_flag && cluster_settings.foreign_keys != self.settings.foreign_keys {
-            let cluster = cluster_settings.foreign_keys;
-            let value = if self.settings.foreign_keys { "on" } else { "off" };
-            warn!(
-                cluster,
-                flag = self.settings.foreign_keys,
-                "-fk has no effect on an existing cluster, so the cluster setting is used; to change the setting, \
-                 run `quorlite settings set foreign_keys={value}`"
-            );
-        }
     }
 }

@@ -20,6 +20,7 @@ pub mod environment;
 pub mod error;
 pub mod events;
 mod executor;
+pub mod foreign_keys_flag;
 pub mod health;
 pub mod history;
 pub mod jobs;

@@ -3,6 +3,7 @@
 use apply::recovery_hints::{HINTS_FORMAT, HintsRecord};
 
 use crate::environment::crash_guard::{CRASH_FORMAT, CrashHistory};
+use crate::foreign_keys_flag::ABSENT_FORMAT;
 use crate::health::corruption::{CORRUPTION_FORMAT, CorruptionRecord};
 use crate::health::feed_reset::{FEED_RESET_FORMAT, FeedResetRecord};
 use crate::health::placeholder::PLACEHOLDER_FORMAT;
@@ -36,6 +37,7 @@ fn frozen_format_of_state_files() {
         ("crash", CRASH_FORMAT),
         ("evidence", EVIDENCE_FORMAT),
         ("feed-reset", FEED_RESET_FORMAT),
+        ("fk-absent", ABSENT_FORMAT),
         ("identity", IDENTITY_FORMAT),
         ("last-copy", LAST_COPY_FORMAT),
         ("placeholder", PLACEHOLDER_FORMAT),

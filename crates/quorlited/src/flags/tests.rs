@@ -316,8 +316,8 @@ fn usage_lists_all_flags_with_defaults() {
     assert!(text.contains("  -http-addr string\n    \tHTTP API bind address (default: \"localhost:4001\")\n"));
     assert!(text.contains("  -raft-snap uint\n"));
     assert!(text.contains(
-        "  -fk\n    \tenforce foreign key constraints; applies only when this node creates a cluster \
-             (use quorlite settings afterward)\n"
+        "  -fk\n    \tenforce foreign key constraints; applies when this node creates a cluster, or when you add \
+             the flag on a single node (otherwise use quorlite settings)\n"
     ));
     assert!(text.contains("(default: 8192)"));
 }

@@ -351,18 +351,25 @@ async fn snapshot_endpoint_takes_a_snapshot_only_after_changes() {
 }
 
 #[tokio::test]
-async fn foreign_keys_warning_needs_an_explicit_flag() {
+async fn foreign_keys_flag_applies_only_when_it_is_added() {
     let (_temp_dir, dir) = temp_data_dir();
-    let server = TestServer::start(&dir, &[]).await;
+    let restart = async |args: &[&str], is_enforced: bool| {
+        let server = TestServer::start(&dir, args).await;
+        let settings = server.get("/quorlite/settings").await.json();
+        assert_eq!(settings["foreign_keys"], is_enforced, "{args:?}");
+        server
+    };
+    let server = restart(&[], false).await;
+    server.post_text("/db/execute", r#"["CREATE TABLE t(a)"]"#).await;
+    server.stop().await;
+    let server = restart(&["-fk"], true).await;
     server
-        .post_text("/quorlite/settings", r#"{"foreign_keys": true}"#)
+        .post_text("/quorlite/settings", r#"{"foreign_keys": false}"#)
         .await;
     server.stop().await;
-    for (args, is_expected) in [(&[][..], false), (&["-fk"], false), (&["-fk=false"], true)] {
-        let mut server = TestServer::start(&dir, args).await;
-        // The log is complete only after the process has exited.
-        server.send_signal("TERM");
-        assert!(server.wait_for_exit().await.success(), "{}", server.log());
-        assert_eq!(server.log().contains("-fk has no effect"), is_expected, "{args:?}");
-    }
+    // As after an upgrade, nothing shows that the flag is new.
+    restart(&["-fk"], false).await.stop().await;
+    restart(&[], false).await.stop().await;
+    restart(&["-fk"], true).await.stop().await;
+    restart(&["-fk=false"], true).await.stop().await;
 }

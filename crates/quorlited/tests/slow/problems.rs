@@ -68,6 +68,7 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::CdcDeliveryFailing, |it| hang_webhook(it).boxed_local()),
     (ProblemKind::CdcChangesDropped, |it| drop_changes(it).boxed_local()),
     (ProblemKind::DiscoveryFailing, |it| hang_consul(it).boxed_local()),
+    (ProblemKind::ForeignKeysFlagIgnored, |it| add_foreign_keys_flag_in_a_cluster(it).boxed_local()),
     (ProblemKind::UsersFileInvalid, |it| break_users_file(it).boxed_local()),
     (ProblemKind::NodeCaMissing, |it| omit_node_ca(it).boxed_local()),
     (ProblemKind::CertificateExpiring, |it| expire_certificate(it, SystemTime::now() + DAY, "raft port expires in 23 hours").boxed_local()),
@@ -679,6 +680,18 @@ async fn expire_certificate(expected: Expected, not_after: SystemTime, descripti
     let node = TestServer::start(&dir, &args).await;
     expected.assert_appears(&node, description).await;
     write_certificate(&certificate_path, &key, SystemTime::now() + 365 * DAY);
+    expected.assert_disappears(&node).await;
+}
+
+async fn add_foreign_keys_flag_in_a_cluster(expected: Expected) {
+    let dirs = [temp_data_dir(), temp_data_dir()];
+    let node = TestServer::start(&dirs[0].1, &[]).await;
+    node.post_text("/db/execute", CREATE_TABLE).await;
+    let _replica = TestServer::start(&dirs[1].1, &["-raft-non-voter", "-join", &node.raft]).await;
+    let node = TestServer::spawn(&dirs[0].1, &kill(node).await, &["-fk"]);
+    expected.assert_appears(&node, "foreign_keys=on").await;
+    node.wait_ready().await;
+    node.post_text("/quorlite/settings", r#"{"foreign_keys": true}"#).await;
     expected.assert_disappears(&node).await;
 }
 

@@ -3,10 +3,9 @@
 //! 1. Lock the directory and read the node's identity.
 //! 2. Open the log, recovering it after a crash.
 //! 3. Open the database, [rewind](super::rewind) it if row changes are missing, and resume unfinished loads.
-//! 4. Compare the cluster settings with this node's flags.
-//! 5. Reconcile the log with the database, and install a new membership if the operator requested one.
-//! 6. Check that the node has not stopped to protect the [last copy](crate::last_copy) of a write.
-//! 7. Apply the committed entries, then start Raft.
+//! 4. Reconcile the log with the database, and install a new membership if the operator requested one.
+//! 5. Check that the node has not stopped to protect the [last copy](crate::last_copy) of a write.
+//! 6. Apply the committed entries, then start Raft.
 //!
 //! Restart time depends on the number of entries after the applied index, not on the size of the database.
 
@@ -86,9 +85,6 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
     let flags = FlagSettings::new(&config);
     fault!(ApplyTwice, let database = rewind_last_applied_entry(&log, database)?);
     let applied = database.applied();
-    if let Some(settings) = &applied.settings {
-        flags.warn_if_ignored(settings);
-    }
     let identity = claim_identity_unless_recovering(identity, &log, &applied, &config, &environment).await?;
 
     let (changes, change_writer) = open_change_log(&applied, &config);
@@ -127,7 +123,6 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
         state: &state,
         health: &health,
         changes: &changes,
-        flags: &flags,
     })
     .await?;
     let closing = watch::Sender::new(false);

@@ -367,6 +367,11 @@ problem_kinds! {
         "finish the upgrade",
         "docs/operations/upgrades.md#rolling-upgrade",
     }
+    ForeignKeysFlagIgnored("foreign_keys_flag_ignored", Warning, 0) {
+        "-fk differs from the cluster setting",
+        "change the setting or the flag",
+        "docs/operations/troubleshooting.md#foreign_keys_flag_ignored",
+    }
     UsersFileInvalid("users_file_invalid", Warning, 0) {
         "users file is invalid",
         "correct the error that `quorlite status -H HOST http.auth_error` shows",

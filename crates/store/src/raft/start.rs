@@ -8,7 +8,7 @@ use openraft::{SnapshotPolicy, StepDownPolicy};
 use parking_lot::Mutex;
 use raft_log::Log;
 
-use crate::config::{Config, FlagSettings};
+use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::Environment;
 use crate::error::{Error, MembershipError, error_chain};
@@ -52,7 +52,6 @@ pub(crate) struct RaftParts<'a> {
     pub state: &'a Arc<NodeState>,
     pub health: &'a Arc<ReplicaHealth>,
     pub changes: &'a ChangeLog,
-    pub flags: &'a FlagSettings,
 }
 
 /// The parts of Raft on one node. Each user clones only the parts that it needs.
@@ -223,7 +222,6 @@ fn build_state_machine(parts: &RaftParts<'_>, log: LogStorage, outgoing: Arc<Out
         parts.state.clone(),
         parts.health.clone(),
         outgoing,
-        parts.flags.clone(),
         source,
     )
 }

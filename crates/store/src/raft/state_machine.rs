@@ -37,7 +37,6 @@ use sqlite::PendingGeneration;
 use tokio::time::Instant;
 use tracing::{error, warn};
 
-use crate::config::FlagSettings;
 use crate::database::Databases;
 use crate::environment::Runner;
 use crate::error::{Error, error_chain};
@@ -73,7 +72,6 @@ pub(super) struct StateMachine {
     state: Arc<NodeState>,
     health: Arc<ReplicaHealth>,
     outgoing: Arc<OutgoingTransfers>,
-    flags: FlagSettings,
     entry_source: EntrySource,
     /// Index of the last entry that Raft has delivered to the state machine.
     last_delivered: Option<u64>,
@@ -146,7 +144,6 @@ impl StateMachine {
         state: Arc<NodeState>,
         health: Arc<ReplicaHealth>,
         outgoing: Arc<OutgoingTransfers>,
-        flags: FlagSettings,
         entry_source: EntrySource,
     ) -> Self {
         let metrics = StateMachineMetrics::register(&entry_source.metrics, entry_source.log.latency.clone());
@@ -156,7 +153,6 @@ impl StateMachine {
             state,
             health,
             outgoing,
-            flags,
             entry_source,
             last_delivered: None,
             resynced: None,
@@ -247,12 +243,8 @@ impl StateMachine {
         }
         batch.push(entry, responder);
         let verify = as_verify_entry(entry);
-        let changes_settings = is_settings_change(entry);
-        if verify.is_some() || changes_settings || batch.is_full() {
+        if verify.is_some() || is_settings_change(entry) || batch.is_full() {
             self.flush_batch(batch).await?;
-        }
-        if changes_settings {
-            self.warn_ignored_flags().await?;
         }
         if let Some(verify) = verify
             && *self.state.applied.borrow() == index
@@ -278,15 +270,6 @@ impl StateMachine {
             Some(_) => scan::start_range(&self.databases, health.scan_results(), clocks, runner, entry, index).await,
             None => health.verifier.skip_entry(index),
         }
-        Ok(())
-    }
-
-    /// Logs a warning if one of this node's flags is ignored because the cluster settings take precedence.
-    async fn warn_ignored_flags(&self) -> io::Result<()> {
-        let settings = self.executor.run(|applier| applier.applied().settings).await?;
-        settings
-            .iter()
-            .for_each(|settings| self.flags.warn_if_ignored(settings));
         Ok(())
     }
 
@@ -521,7 +504,7 @@ impl StateMachine {
         })?;
         self.health.reset_after_switch(&self.databases.current(), repair);
         self.state.apply_wait.record_resume();
-        self.warn_ignored_flags().await
+        Ok(())
     }
 
     /// Durably records that a received database includes all entries through `last`. Must be called before the snapshot

@@ -15,7 +15,7 @@ use openraft::{EntryPayload, OptionalSend, RaftLogReader, StorageError, StorageH
 use protocol::Position;
 use tempfile::TempDir;
 
-use crate::config::{Config, FlagSettings};
+use crate::config::Config;
 use crate::database::Databases;
 use crate::environment::{Runner, tests};
 use crate::executor::Executor;
@@ -134,14 +134,12 @@ impl Fixture {
             runner: Runner::Threads,
             metrics: metrics.clone(),
         };
-        let flags = FlagSettings::new(&config);
         let state_machine = StateMachine::new(
             executor.clone(),
             databases.clone(),
             state.clone(),
             health.clone(),
             Arc::new(OutgoingTransfers::new(&metrics)),
-            flags,
             entry_source,
         );
         Self {
