@@ -16,6 +16,7 @@ use rusqlite::Connection;
 use crate::connection::open;
 use crate::durability::checksums::{RebuildReason, find_state_page};
 use crate::durability::database_file::{DatabaseFile, WalContent};
+use crate::durability::wal_link::CopiedPages;
 use crate::durability::wal_validation;
 use crate::error::Error;
 use crate::ffi::{connection, vfs};
@@ -104,7 +105,12 @@ pub struct DatabaseReport {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ChecksumReport {
     /// The next startup computes the checksums from the file, so they prove nothing.
-    WillRebuild(RebuildReason),
+    WillRebuild {
+        /// Why the checksums must be rebuilt.
+        reason: RebuildReason,
+        /// The pages that match neither their checksums nor a WAL frame. A sole voter does not accept them.
+        problems: Vec<IntegrityProblem>,
+    },
     /// Every page that the WAL does not replace has been compared.
     Compared {
         /// Number of pages that match their checksums.
@@ -220,21 +226,25 @@ pub fn inspect_checksums(path: &Path, mut on_progress: impl FnMut()) -> Result<C
         Err(error) if error.is_unreadable() => None,
         found => found?,
     };
-    let sums = match (RebuildReason::find(sums.as_ref(), &wal, state_page), sums) {
-        // That rebuild keeps the valid sums.
-        (None | Some(RebuildReason::SumsIncomplete), Some(sums)) => sums,
-        (reason, _) => {
-            return Ok(ChecksumReport::WillRebuild(
-                reason.unwrap_or(RebuildReason::SumsUnusable),
-            ));
-        }
+    // That rebuild keeps the valid sums.
+    let rebuild =
+        RebuildReason::find(sums.as_ref(), &wal, state_page).filter(|reason| *reason != RebuildReason::SumsIncomplete);
+    let Some(sums) = sums.filter(|_| rebuild != Some(RebuildReason::SumsUnusable)) else {
+        return Ok(ChecksumReport::WillRebuild {
+            reason: rebuild.unwrap_or(RebuildReason::SumsUnusable),
+            problems: Vec::new(),
+        });
     };
+    let copied = rebuild.map(|_| CopiedPages::read(path)).transpose()?;
     let page_bytes = sums.header().page_bytes;
     let content = File::open(path).map_err(Error::io(format!("open {}", path.display())))?;
     let file = DatabaseFile::through_file(&content, path, page_bytes)?;
     let pages_in_wal = wal.frames.collect_pages(1..=wal.committed_frames);
-    // The sums also cover the pages that a truncated file has lost.
-    let page_count = wal.page_count.unwrap_or(file.page_count().max(sums.count_pages()?));
+    let page_count = match rebuild {
+        Some(_) => file.page_count(),
+        // The sums also cover the pages that a truncated file has lost.
+        None => wal.page_count.unwrap_or(file.page_count().max(sums.count_pages()?)),
+    };
     let (mut matching_count, mut unverified_count, mut problems) = (0, 0, Vec::new());
     let mut content = vec![0; page_bytes];
     for page in (1..=page_count).filter(|page| !pages_in_wal.contains(*page)) {
@@ -244,11 +254,15 @@ pub fn inspect_checksums(path: &Path, mut on_progress: impl FnMut()) -> Result<C
         match sum.check(page, &content) {
             PageCheck::Matches => matching_count += 1,
             PageCheck::HasNoSum => unverified_count += 1,
+            PageCheck::Differs if copied.as_ref().is_some_and(|copied| copied.contains(page, &content)) => {}
             PageCheck::Differs if problems.len() < PROBLEMS_MAX => {
                 problems.push(parse_problem(&describe_corrupt_page(page), page_bytes as u64));
             }
             PageCheck::Differs => {}
         }
+    }
+    if let Some(reason) = rebuild {
+        return Ok(ChecksumReport::WillRebuild { reason, problems });
     }
     Ok(ChecksumReport::Compared {
         matching_count,

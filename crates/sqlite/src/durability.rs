@@ -10,6 +10,7 @@ use crate::durability::flush_mark::FlushMark;
 use crate::error::Error;
 use crate::ffi::head::{Head, WalGauge, WalPosition};
 use crate::storage::checksums::PageChecksums;
+use crate::storage::disk::device_reader::DeviceReader;
 use crate::storage::wal;
 use crate::storage::wal::{WalFloor, WalFrameReader};
 
@@ -17,6 +18,7 @@ pub(crate) mod checkpoint;
 pub(crate) mod checksums;
 pub(crate) mod database_file;
 pub(crate) mod flush_mark;
+pub(crate) mod wal_link;
 pub(crate) mod wal_validation;
 
 /// The write-ahead log (WAL) of the write connection: where its commits end, and how many of them are durable.
@@ -37,6 +39,9 @@ pub struct Wal {
 impl Wal {
     /// Creates the state for the database at `path`, whose write connection commits to `head`.
     pub(crate) fn new(path: &Path, head: Arc<Head>, page_bytes: u64) -> Self {
+        if head.checksums().is_some() {
+            wal_link::link_wal(path);
+        }
         Self {
             head,
             file: WalFile::for_database(path),
@@ -74,13 +79,17 @@ impl Wal {
         checksums.is_some_and(|checksums| checksums.has_corrupt_frame() && !checksums.has_corrupt_page())
     }
 
-    /// Reads the whole WAL as the next startup would, and returns whether that would drop a published commit. If so, the
-    /// page checksums report a corrupt frame from now on. A file that is missing or cannot be read is not corrupt.
+    /// Reads the whole WAL from its device, as a startup after a reboot would, and returns whether that would lose a
+    /// published commit. If so, the page checksums report a corrupt frame from now on. A missing file is not corrupt.
     pub fn detect_corruption(&self) -> bool {
         let published_frames = self.head.published_header().frames();
-        let valid_frames = WalFrameReader::open(&self.file.path)
+        let valid_frames = DeviceReader::open(&self.file.path)
+            .and_then(WalFrameReader::new)
             .and_then(|reader| reader.map_or(Ok(0), |mut reader| reader.read_valid_frames(published_frames)));
-        let is_corrupt = valid_frames.is_ok_and(|frames| frames < published_frames) && self.file.path.exists();
+        let is_corrupt = match valid_frames {
+            Ok(frames) => frames < published_frames,
+            Err(error) => error.raw_os_error() == Some(libc::EIO),
+        };
         if is_corrupt && let Some(checksums) = self.head.checksums() {
             checksums.record_corrupt_frame();
         }

@@ -12,8 +12,10 @@
 //!  otherwise ────────────────────────────────────────► read only the WAL
 //! ```
 //!
-//! A rebuild accepts whatever the file contains, including corruption that is still undetected. It therefore marks
-//! the database as *unconfirmed*, until the node has compared its content with the other nodes.
+//! In a cluster with several voters, a rebuild accepts whatever the file contains, including corruption that is still
+//! undetected. It therefore marks the database as *unconfirmed*, until the node has compared its content with the other
+//! nodes. A sole voter has nothing to compare with, so it replaces a valid sum only for a page that
+//! [comes from the WAL](super::wal_link).
 //!
 //! Invariant: the flush mark is durably removed before any sum changes here. The rewind takes an unchanged sum as proof
 //! that no other program has copied a frame.
@@ -32,6 +34,7 @@ use crate::connection::open;
 use crate::connection::open::DatabaseOptions;
 use crate::durability::database_file::{DatabaseFile, WalContent};
 use crate::durability::flush_mark::FlushMark;
+use crate::durability::wal_link::CopiedPages;
 use crate::error::Error;
 use crate::ffi::shared_index::SharedIndex;
 use crate::storage::checksums::file::{
@@ -39,6 +42,8 @@ use crate::storage::checksums::file::{
 };
 use crate::storage::checksums::{PageChecksums, Sums};
 use crate::storage::disk;
+use crate::system_tables;
+use crate::system_tables::SystemTableStatus;
 
 const PROGRESS_LOG_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -101,7 +106,12 @@ pub(crate) fn start_verifying(
     options: &DatabaseOptions,
 ) -> Result<Option<SharedIndex>, Error> {
     let file = SumFile::open(path, SumAccess::ReadWrite)?;
-    let (mut index, page_bytes, state_page) = match inspect_unverified(path, options) {
+    let UnverifiedDatabase {
+        mut index,
+        page_bytes,
+        state_page,
+        has_several_voters,
+    } = match inspect_unverified(checksums, path, options) {
         Ok(inspected) => inspected,
         Err(error) => {
             let wal = WalContent::read(path)?;
@@ -128,6 +138,7 @@ pub(crate) fn start_verifying(
         path,
         database: DatabaseFile::through_connection(index.anchor(), path, page_bytes)?,
         wal: &wal,
+        has_several_voters,
     };
     let file = match update.run(file, reason, &checksums.corrupt_pages(), backfilled) {
         Ok(file) => Some(file),
@@ -147,15 +158,40 @@ pub(crate) fn start_verifying(
     Ok(Some(index))
 }
 
-/// Locks the database against other programs. Returns the lock, the page size and the result of [`find_state_page`].
-fn inspect_unverified(path: &Path, options: &DatabaseOptions) -> Result<(SharedIndex, usize, Option<u32>), Error> {
+/// What startup reads from a database before it can verify any page.
+struct UnverifiedDatabase {
+    /// Locks the database against other programs.
+    index: SharedIndex,
+    page_bytes: usize,
+    /// See [`find_state_page`].
+    state_page: Option<u32>,
+    has_several_voters: bool,
+}
+
+fn inspect_unverified(
+    checksums: &PageChecksums,
+    path: &Path,
+    options: &DatabaseOptions,
+) -> Result<UnverifiedDatabase, Error> {
     let connection = open::open_writer(path, options)?;
     let state_page = find_state_page(&connection)?;
     let page_bytes = connection.pragma_query_value(None, "page_size", |row| row.get::<_, u32>(0));
     let page_bytes = page_bytes.map_err(Error::sqlite("read the page size"))?;
+    let has_several_voters = match (
+        checksums.has_several_voters.get(),
+        system_tables::read_status(&connection),
+    ) {
+        (Some(has_several_voters), Ok(SystemTableStatus::Present(state))) => has_several_voters(&state.membership),
+        (_, _) => false,
+    };
     let mut index = SharedIndex::lock(connection)?;
     index.wait_for_checkpoints()?;
-    Ok((index, page_bytes as usize, state_page))
+    Ok(UnverifiedDatabase {
+        index,
+        page_bytes: page_bytes as usize,
+        state_page,
+        has_several_voters,
+    })
 }
 
 /// Durably removes the checksums of the closed database at `path`, so that the next open computes them from the file.
@@ -213,6 +249,7 @@ struct SumUpdate<'a> {
     path: &'a Path,
     database: DatabaseFile<'a>,
     wal: &'a WalContent,
+    has_several_voters: bool,
 }
 
 impl SumUpdate<'_> {
@@ -233,7 +270,8 @@ impl SumUpdate<'_> {
         Ok(file)
     }
 
-    /// Computes the sums from the database file, but keeps the existing sums of the `corrupt_pages`.
+    /// Computes the sums from the database file, but keeps the existing sums of the `corrupt_pages`, and of the pages
+    /// whose change nothing can confirm.
     fn rebuild(
         &self,
         file: Option<SumFile>,
@@ -267,6 +305,10 @@ impl SumUpdate<'_> {
         if reason == RebuildReason::OutsideWrite {
             begin_change()?;
         }
+        let accepts_any_change = self.has_several_voters || is_new_database;
+        let copied = (!accepts_any_change)
+            .then(|| CopiedPages::read(self.path))
+            .transpose()?;
         let mut progress = ProgressLog::start();
         self.database.for_each_run(|first_page, run| {
             progress.report(first_page, &self.database);
@@ -275,7 +317,11 @@ impl SumUpdate<'_> {
             for ((page, content), sum) in (first_page..).zip(run.chunks(page_bytes)).zip(&mut sums) {
                 let is_kept = match sum.check(page, content) {
                     PageCheck::Matches => true,
-                    PageCheck::Differs => reason == RebuildReason::SumsIncomplete || corrupt_pages.contains(&page),
+                    PageCheck::Differs => {
+                        reason == RebuildReason::SumsIncomplete
+                            || corrupt_pages.contains(&page)
+                            || copied.as_ref().is_some_and(|copied| !copied.contains(page, content))
+                    }
                     PageCheck::HasNoSum => false,
                 };
                 if !is_kept {

@@ -1,9 +1,12 @@
-//! The calls that only Linux has: asynchronous writeback, and control over glibc's allocator.
+//! The calls that only Linux has: direct I/O, asynchronous writeback, and control over glibc's allocator.
 #![allow(unsafe_code)]
 
 use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd;
+
+/// The flag with which `open` bypasses the page cache.
+pub(crate) const DIRECT_IO_FLAG: libc::c_int = libc::O_DIRECT;
 
 /// Starts asynchronous writeback of a range of `file`. Unlike an fsync, this call does not make the data durable.
 ///

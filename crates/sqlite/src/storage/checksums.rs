@@ -28,7 +28,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use parking_lot::{Mutex, RwLock};
 use protocol::fault;
@@ -52,6 +52,9 @@ const CORRUPT_PAGES_MAX: usize = 1000;
 /// The checksums of each database that has them, by path. The VFS looks up every database that SQLite opens.
 static REGISTRY: Mutex<BTreeMap<PathBuf, Weak<PageChecksums>>> = Mutex::new(BTreeMap::new());
 
+/// Tests a membership, as encoded by the Raft module.
+type MembershipPredicate = fn(&[u8]) -> bool;
+
 /// The checksums of one generation of a node's database. All connections to that database share them.
 #[derive(Debug, Default)]
 pub struct PageChecksums {
@@ -61,6 +64,8 @@ pub struct PageChecksums {
     /// Whether this process has computed the sums of a new generation, whose writer has not been opened yet.
     is_newly_built: AtomicBool,
     is_unconfirmed: AtomicBool,
+    /// See [`Self::allow_changes_if`].
+    pub(crate) has_several_voters: OnceLock<MembershipPredicate>,
     corrupt_pages: Mutex<BTreeSet<u32>>,
     has_corrupt_frame: AtomicBool,
     /// Counts the mismatches of all generations of the node.
@@ -100,6 +105,12 @@ impl PageChecksums {
     /// before the database is opened.
     pub fn restore_corrupt_pages(&self, pages: impl IntoIterator<Item = u32>) {
         self.corrupt_pages.lock().extend(pages);
+    }
+
+    /// Lets a rebuild accept any page that has changed, if the database's membership `has_several_voters` whose content
+    /// can be compared. Otherwise a rebuild accepts only the pages from the WAL. Call this before the database is opened.
+    pub fn allow_changes_if(&self, has_several_voters: MembershipPredicate) {
+        self.has_several_voters.get_or_init(|| has_several_voters);
     }
 
     /// Returns whether a frame of the current WAL is corrupt. A restart would drop that frame and all later commits, so

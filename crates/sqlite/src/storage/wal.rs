@@ -283,8 +283,8 @@ const READ_BUFFER_BYTES: usize = 256 * 1024;
 /// ```
 ///
 /// Source: <https://sqlite.org/fileformat2.html#the_write_ahead_log>
-pub(crate) struct WalFrameReader {
-    file: BufReader<File>,
+pub(crate) struct WalFrameReader<R = BufReader<File>> {
+    file: R,
     salts: [u8; 8],
     checksum: WalChecksum,
     /// The most recently read frame.
@@ -317,11 +317,17 @@ struct WalChecksum {
 impl WalFrameReader {
     /// Opens the WAL at `path` and reads its header. Returns `None` if SQLite would ignore the file.
     pub(crate) fn open(path: &Path) -> io::Result<Option<Self>> {
-        let mut file = match File::open(path) {
-            Ok(file) => BufReader::with_capacity(READ_BUFFER_BYTES, file),
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(error),
-        };
+        match File::open(path) {
+            Ok(file) => Self::new(BufReader::with_capacity(READ_BUFFER_BYTES, file)),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+}
+
+impl<R: Read> WalFrameReader<R> {
+    /// Reads the header of a WAL from `file`. Returns `None` if SQLite would ignore the file.
+    pub(crate) fn new(mut file: R) -> io::Result<Option<Self>> {
         let mut header = [0; WAL_HEADER_BYTES as usize];
         if !try_read_exact(&mut file, &mut header)? {
             return Ok(None);

@@ -78,6 +78,10 @@ pub(super) async fn open_node(mut config: Config, environment: Environment) -> R
     let (log, flush_thread) = open_log(&config, &environment, identity.salt, &state)?;
     let database_recovery = DatabaseRecovery::new(identity.id(), &log, &databases, &health);
     let recovery_hints = RecoveryHints::open(&config.dir)?;
+    // A recovery may make this database the only copy.
+    if config.recovery.is_none() {
+        databases.current().checksums().allow_changes_if(has_several_voters);
+    }
     let database = open_database(&database_recovery, &recovery_hints)?;
     let database = rewind::rewind_if_changes_are_missing(database, &database_recovery, &config)?;
     databases.current().update_link();
@@ -239,6 +243,10 @@ async fn flush_inline(
             FlushStep::Closed => return,
         }
     }
+}
+
+fn has_several_voters(membership: &[u8]) -> bool {
+    ClusterMembership::decode(membership).is_ok_and(|stored| stored.voter_ids().count() > 1)
 }
 
 /// Opens the database, replacing it with an empty one if it is too corrupt to read.

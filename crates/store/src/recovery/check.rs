@@ -581,14 +581,15 @@ fn check_wal(database: &Path, listener: &dyn CheckListener) -> Result<(), Error>
 fn check_checksums(dir: &Path, database: &Path, listener: &dyn CheckListener) -> Result<(), Error> {
     let component = CheckedComponent::Checksums;
     let inspected = check::inspect_checksums(database, || listener.on_progress("verifying the page checksums"));
-    match report_corruption(inspected, component, listener)? {
-        None => {}
-        Some(ChecksumReport::WillRebuild(reason)) => {
-            let text = format!("not verified, because {reason}: the next startup rebuilds the checksums");
+    let problems = match report_corruption(inspected, component, listener)? {
+        None => Vec::new(),
+        Some(ChecksumReport::WillRebuild { reason, problems }) => {
+            let text = format!("not fully verified, because {reason}: the next startup rebuilds the checksums");
             listener.on_finding(note_finding(component, text));
             if let Some(text) = describe_known_corruption(dir)? {
                 listener.on_finding(corrupt_finding(component, text, CORRUPT_PAGE_HINT).with_file(database));
             }
+            problems
         }
         Some(ChecksumReport::Compared {
             matching_count,
@@ -605,13 +606,14 @@ fn check_checksums(dir: &Path, database: &Path, listener: &dyn CheckListener) ->
                 );
                 listener.on_finding(note_finding(component, text));
             }
-            for problem in problems {
-                listener.on_finding(CheckFinding {
-                    offset: problem.offset,
-                    ..corrupt_finding(component, problem.message, CORRUPT_PAGE_HINT).with_file(database)
-                });
-            }
+            problems
         }
+    };
+    for problem in problems {
+        listener.on_finding(CheckFinding {
+            offset: problem.offset,
+            ..corrupt_finding(component, problem.message, CORRUPT_PAGE_HINT).with_file(database)
+        });
     }
     Ok(())
 }

@@ -128,7 +128,7 @@ impl MachineFiles {
                 && image.trust() != Trust::Full
                 && matches!(
                     check::inspect_checksums(&dir.join(path), || {}),
-                    Ok(ChecksumReport::WillRebuild(_))
+                    Ok(ChecksumReport::WillRebuild { .. })
                 )
             {
                 image.accept_corruptions();

@@ -16,7 +16,7 @@ const RETAINED_FRAMES: usize = 16_384;
 const GROWTH_FRAMES: usize = 1024;
 
 /// The page that a frame stores, and a checksum of its content. The default is a frame that was never written.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct FrameSum {
     pub page: u32,
     hash: u32,

@@ -393,6 +393,23 @@ fn outside_checkpoint_raises_no_alarm_and_leaves_the_database_unconfirmed() {
 }
 
 #[test]
+fn outside_checkpoint_does_not_hide_corruption() {
+    let mut fixture = create_checkpointed_database();
+    // The second round needs a link to the new WAL.
+    for table in ["first", "second"] {
+        fixture.advance(&format!("CREATE TABLE {table}(value)"));
+        fixture = fixture.restart(select_outside);
+        fixture.assert_no_alarm();
+    }
+    fixture.advance("CREATE TABLE third(value)");
+    let fixture = fixture.restart(|path| {
+        flip_text(path, "price-100");
+        select_outside(path);
+    });
+    fixture.assert_price_is_corrupt();
+}
+
+#[test]
 fn outside_checkpoint_that_keeps_the_wal_raises_no_alarm() {
     let mut fixture = create_checkpointed_database();
     fixture.advance("UPDATE price SET value='price-200'");
@@ -484,7 +501,7 @@ fn checkpoint_without_space_for_a_sum_can_be_retried() {
 }
 
 #[test]
-fn offline_check_names_the_corrupt_page_unless_startup_would_rebuild() {
+fn offline_check_names_the_corrupt_page_even_if_startup_would_rebuild() {
     let Fixture { writer, dir, .. } = create_checkpointed_database();
     drop(writer);
     let path = dir.path().join("db.sqlite");
@@ -498,5 +515,6 @@ fn offline_check_names_the_corrupt_page_unless_startup_would_rebuild() {
     assert_eq!(offsets, [Some(offset as u64)]);
     select_outside(&path);
     let report = check::inspect_checksums(&path, || {}).unwrap();
-    assert_eq!(report, ChecksumReport::WillRebuild(RebuildReason::WalRemoved));
+    let reason = RebuildReason::WalRemoved;
+    assert_eq!(report, ChecksumReport::WillRebuild { reason, problems });
 }

@@ -556,6 +556,8 @@ fn bit_flip_in_a_system_table_definition_is_detected() {
     let column = bytes.windows(10).position(|text| text == b"reply BLOB").unwrap();
     bytes[column] ^= 1;
     std::fs::write(&path, bytes).unwrap();
+    // The page checksums would detect the corruption first.
+    crate::remove_checksums(&path).unwrap();
     let error = DatabaseWriter::open(&path, &fixture.options)
         .unwrap()
         .system_tables()

@@ -304,7 +304,7 @@ fn corrupt_page_in_a_committed_entry_is_a_node_failure() {
     let last = bytes.len() - 4096 * 2;
     bytes[last..].fill(0xee);
     std::fs::write(&path, bytes).unwrap();
-    for name in ["db.sqlite-wal", "db.floor"] {
+    for name in ["db.sqlite-wal", "db.floor", "db.sums"] {
         std::fs::remove_file(dir.path().join(name)).unwrap();
     }
     let writer = DatabaseWriter::open(&path, &options).unwrap();
@@ -332,7 +332,7 @@ fn corrupt_system_table_page_is_detected() {
         bytes[(root as usize - 1) * 4096..][..4096].fill(0xee);
     }
     std::fs::write(&path, bytes).unwrap();
-    for name in ["db.sqlite-wal", "db.floor"] {
+    for name in ["db.sqlite-wal", "db.floor", "db.sums"] {
         std::fs::remove_file(dir.path().join(name)).ok();
     }
     let writer = DatabaseWriter::open(&path, &options).unwrap();
@@ -366,7 +366,7 @@ fn corruption_missed_by_integrity_check_is_detected() {
     let index = bytes.len() - 4096;
     bytes.copy_within(index - 4096..index, index);
     std::fs::write(&path, bytes).unwrap();
-    for name in ["db.sqlite-wal", "db.floor"] {
+    for name in ["db.sqlite-wal", "db.floor", "db.sums"] {
         std::fs::remove_file(dir.path().join(name)).unwrap();
     }
     let writer = DatabaseWriter::open(&path, &options).unwrap();
@@ -588,7 +588,7 @@ fn unreported_corruption_is_detected_before_the_commit() {
     let last = bytes.len() - 4096;
     bytes[last..].fill(0xee);
     std::fs::write(&path, bytes).unwrap();
-    for name in ["db.sqlite-wal", "db.floor"] {
+    for name in ["db.sqlite-wal", "db.floor", "db.sums"] {
         std::fs::remove_file(dir.path().join(name)).unwrap();
     }
     let mut writer = DatabaseWriter::open(&path, &options).unwrap();
