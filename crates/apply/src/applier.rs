@@ -23,6 +23,7 @@ use crate::hooks::{BatchGuard, ClockObserver};
 use crate::participants::Participants;
 use crate::publisher::Publisher;
 use crate::recovery_hints::RecoveryHints;
+use crate::replay::LoadEntries;
 use crate::replica::{LastApplied, ReplicaDatabase};
 use crate::result_check::DifferencePolicy;
 use crate::staging::{GenerationSwitch, Loads};
@@ -236,7 +237,7 @@ impl Applier {
         self.checkpoints
             .advance(&mut self.database.writer, self.participants.changes.log())?;
         self.status.report_wal_oversized(self.checkpoints.is_wal_held());
-        self.status.report_wal_restart(&self.database);
+        self.update_purge_limits();
         Ok(())
     }
 
@@ -254,8 +255,13 @@ impl Applier {
         let is_complete = self
             .checkpoints
             .complete(&mut self.database.writer, self.participants.changes.log())?;
-        self.status.report_wal_restart(&self.database);
+        self.update_purge_limits();
         Ok(is_complete)
+    }
+
+    fn update_purge_limits(&mut self) {
+        let limits = self.participants.loads.entries.update_limits(&self.database);
+        self.status.report_purge_limits(limits);
     }
 
     /// Updates [`ApplyStatus::is_wal_pinned`]. Must be called periodically.
@@ -359,11 +365,13 @@ impl Applier {
     }
 
     /// Connects the rest of the node to a database that has just been opened.
-    fn announce_database(&self) {
+    fn announce_database(&mut self) {
         if let Some(forks) = &self.checkpoints.options().forks {
             forks.set_writer(&self.database.writer);
         }
         self.status.report_opened(&self.database);
+        self.participants.loads.entries = LoadEntries::new(&self.database);
+        self.update_purge_limits();
     }
 }
 

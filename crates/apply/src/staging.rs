@@ -10,6 +10,7 @@ use sqlite::{
     DatabaseWriter, Error, Generation, PendingGeneration, ReplicaState, StoredLoad, SystemTables, WriteTransaction,
 };
 
+use crate::replay::LoadEntries;
 use crate::replica::ReplicaDatabase;
 
 /// Maximum number of loads in progress. At this limit, a new load evicts the load that has gone longest without a
@@ -55,6 +56,7 @@ pub struct Loads {
     /// Loads whose staging files are no longer needed, as pairs of the load ID and the index of the entry that made the
     /// file obsolete.
     obsolete: Vec<(u64, u64)>,
+    pub(crate) entries: LoadEntries,
 }
 
 /// The staging files, and the storage for the databases created from them.
@@ -69,7 +71,7 @@ impl Loads {
         let files = LoadFiles::new(&generations.root_dir());
         Self {
             storage: Some(LoadStorage { files, generations }),
-            obsolete: Vec::new(),
+            ..Self::default()
         }
     }
 
@@ -125,6 +127,7 @@ impl Loads {
                 self.end(write, index, load.id)?;
             }
         }
+        self.entries.record_entry(chunk.load_id, index);
         let staged_bytes = staged_bytes.unwrap_or(0);
         if chunk_end(chunk) > staged_bytes {
             self.write_chunk(chunk)?;
@@ -147,6 +150,7 @@ impl Loads {
     /// Ends `load` at entry `index`. Its staging file is deleted later.
     pub(crate) fn end(&mut self, write: &mut WriteTransaction<'_>, index: u64, load: u64) -> Result<(), Error> {
         write.system_tables_mut().delete_load(load)?;
+        self.entries.record_entry(load, index);
         // An earlier attempt at a lower index may have been discarded.
         self.obsolete.retain(|(known, _)| *known != load);
         self.obsolete.push((load, index));

@@ -11,6 +11,7 @@ use sqlite::{Interrupt, PendingCommit, WalGauge};
 use tokio::time::Instant;
 
 use crate::idempotency::KnownKeys;
+use crate::replay::PurgeLimits;
 use crate::replica::ReplicaDatabase;
 
 /// What the applier is doing, and the state of its database as of the last published commit.
@@ -33,7 +34,7 @@ pub struct ApplyStatus {
     has_seen_corruption: AtomicBool,
     is_wal_pinned: AtomicBool,
     is_wal_oversized: AtomicBool,
-    index_before_wal_restart: AtomicU64,
+    purge_limits: Mutex<PurgeLimits>,
 }
 
 impl ApplyStatus {
@@ -135,9 +136,9 @@ impl ApplyStatus {
         self.is_wal_oversized.load(Ordering::Relaxed)
     }
 
-    /// Returns [`sqlite::Wal::index_before_restart`] as of the latest step of a checkpoint.
-    pub fn index_before_wal_restart(&self) -> u64 {
-        self.index_before_wal_restart.load(Ordering::Relaxed)
+    /// Returns how far a sole voter can purge its log, as of the latest step of a checkpoint.
+    pub fn purge_limits(&self) -> PurgeLimits {
+        *self.purge_limits.lock()
     }
 
     /// Returns whether readers in other processes keep the WAL from restarting.
@@ -158,7 +159,6 @@ impl ApplyStatus {
         self.pauses_writes.store(pauses, Ordering::Relaxed);
         *self.interrupt.lock() = database.writer.interrupt_handle();
         *self.wal_gauge.lock() = database.writer.wal().gauge();
-        self.report_wal_restart(database);
         let index = database.writer.committed().applied.map_or(0, |at| at.index);
         self.opened_at_index.store(index, Ordering::Relaxed);
         self.report_schema_change(index);
@@ -221,9 +221,8 @@ impl ApplyStatus {
         self.is_wal_oversized.store(is_oversized, Ordering::Relaxed);
     }
 
-    pub(crate) fn report_wal_restart(&self, database: &ReplicaDatabase) {
-        let index = database.writer.wal().index_before_restart();
-        self.index_before_wal_restart.store(index, Ordering::Relaxed);
+    pub(crate) fn report_purge_limits(&self, limits: PurgeLimits) {
+        *self.purge_limits.lock() = limits;
     }
 
     pub(crate) fn report_wal_pinned(&self, is_pinned: bool) {

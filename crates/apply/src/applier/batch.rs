@@ -390,6 +390,11 @@ fn apply_vacuum(applier: &mut Applier, entry: &Entry, vacuum: VacuumRequest<'_>)
 
 /// Applies the final entry of a load.
 fn apply_load(applier: &mut Applier, entry: &Entry, load: &LoadEntry) -> Result<WriteReply, Error> {
+    applier
+        .participants
+        .loads
+        .entries
+        .record_final_entry(load, entry.position.index);
     let (transaction, reply) = match apply_committed_load(begin_transaction(applier)?, entry, load)? {
         LoadOutcome::InTransaction(transaction, reply) => (transaction, reply),
         LoadOutcome::InvalidFile(reason) => {

@@ -233,6 +233,11 @@ fn execute_with_retries<'a>(
     entry: &mut Entry,
 ) -> Result<(ApplyTransaction<'a>, WriteReply), Error> {
     if let Some(load) = as_load(entry) {
+        transaction
+            .participants
+            .loads
+            .entries
+            .record_final_entry(load, entry.position.index);
         return execute_tentative_load(transaction, entry, load);
     }
     let mut attempt = attempt_entry(

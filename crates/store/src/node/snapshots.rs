@@ -7,7 +7,8 @@
 //!   frame and all later commits, which only the log can then bring back. Raft's storage cannot enforce this, because an
 //!   error there stops Raft.
 //! * A sole voter has no other node to copy. Its routine purges therefore keep every entry since the WAL last restarted,
-//!   so they need not read the WAL. Only a *forced* purge, for disk space, for memory or on request, goes further.
+//!   and the earlier chunks of loads ([`apply::PurgeLimits`]), so they need not read the WAL. Only a *forced* purge, for
+//!   disk space, for memory or on request, goes further.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -216,7 +217,8 @@ impl Snapshots {
             self.check_can_purge()?;
             self.compaction.verified_through.fetch_max(forced, Ordering::Relaxed);
         }
-        match outgoing.advance_purge(self.purge_limit()) {
+        // Read the load limit first, because a load that ends in between moves from it to the other limit.
+        match outgoing.advance_purge(self.load_limit().min(self.purge_limit())) {
             Some(through) => self.compaction.trigger_purge(through).await,
             None => Ok(()),
         }
@@ -231,13 +233,33 @@ impl Snapshots {
         }
         let verified = self.compaction.verified_through.load(Ordering::Relaxed);
         let purged = self.compaction.outgoing.purged_through();
-        self.state.applier.index_before_wal_restart().max(verified).max(purged)
+        self.state.applier.purge_limits().wal.max(verified).max(purged)
+    }
+
+    /// Returns the index through which unfinished loads let the log be purged. A forced purge overrides them.
+    fn load_limit(&self) -> u64 {
+        if !self.is_sole_voter() {
+            return u64::MAX;
+        }
+        self.state
+            .applier
+            .purge_limits()
+            .unfinished_loads
+            .max(self.forced_through())
     }
 
     /// Returns whether [`Self::purge_limit`] holds back so much of the log that the WAL should restart early. Checkpoints
     /// count only WAL frames, but e.g. an upsert of 2 MB of unchanged rows adds only one frame.
+    ///
+    /// It should also restart if it has the only copy of a load, because a forced purge has removed the first chunks.
     pub(super) fn needs_wal_restart(&self) -> bool {
-        let held_indexes = self.purge_limit().saturating_add(1)..=self.compaction.outgoing.purgeable_through();
+        let before_loads = self.state.applier.purge_limits().finished_loads;
+        if before_loads < self.compaction.outgoing.purged_through() && self.is_sole_voter() {
+            return true;
+        }
+        // A restart would not release the entries that an unfinished load holds.
+        let releasable = self.compaction.outgoing.purgeable_through().min(self.load_limit());
+        let held_indexes = self.purge_limit().saturating_add(1)..=releasable;
         let segments = self.log.usage().full_segments.into_iter();
         let held = segments.filter(|segment| held_indexes.contains(&segment.last_index));
         held.map(|segment| segment.bytes).sum::<u64>() > self.config.wal_held_log_bytes_max

@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use common::responses::cluster::WriteMode;
+use protocol::entry::LoadFormat;
 use protocol::request::ReadLevel;
 use store::config::Config;
 use store::environment::Runner;
@@ -14,6 +15,7 @@ use store::{Error, Node};
 use tokio::time::{sleep, timeout};
 
 use crate::crashes::copy_dir;
+use crate::load::{append_chunks, finish_load, split_into_chunks};
 use crate::page_checksums::{database_path, flip_text, restart};
 use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, reopen_with_runner, wait_for};
 use crate::write_pause::set_writes;
@@ -266,6 +268,109 @@ async fn long_log_is_kept_if_the_wal_has_a_corrupt_frame() {
     lengthen_log(&node).await;
     assert_eq!(node.status().purged, 0);
     assert_restart_repairs(cluster, node, 50).await;
+}
+
+/// Returns bytes that change whenever the WAL restarts.
+fn read_wal_header(cluster: &Cluster) -> Vec<u8> {
+    fs::read(wal_path(cluster.dirs[0].path())).unwrap()[..32].to_vec()
+}
+
+const LOAD_ID: u64 = 7;
+const DUMP: &[u8] = b"CREATE TABLE product AS SELECT 'loaded' AS name;";
+
+/// Uploads [`DUMP`] without ending its load. Returns the index of the entry before its chunk.
+async fn begin_load(node: &Node) -> u64 {
+    let index = node.status().applied.index;
+    append_chunks(node, &split_into_chunks(LOAD_ID, DUMP)).await;
+    index
+}
+
+async fn end_load(node: &Node, form: LoadFormat) {
+    assert!(!finish_load(node, LOAD_ID, DUMP, form).await.has_error());
+}
+
+/// Adds 30 readings, and returns the index through which a routine purge has then removed the log.
+async fn purge_routinely(node: &Node) -> u64 {
+    insert_small_readings(node).await;
+    node.snapshots().take(None).await.unwrap();
+    sleep(5 * SECOND).await;
+    node.status().purged
+}
+
+/// Like [`purge_routinely`], after a checkpoint and a restart of the WAL.
+async fn purge_after_wal_restart(node: &Node) -> u64 {
+    execute_ok(node, &["INSERT INTO reading VALUES(zeroblob(2000000))"]).await;
+    sleep(5 * SECOND).await;
+    purge_routinely(node).await
+}
+
+/// Starts a node whose WAL has restarted during an unfinished load. Also returns the result of [`begin_load`].
+async fn start_node_during_load() -> (Cluster, Node, u64) {
+    let (cluster, node) = start_node_with(|config| config.snapshot_wal_bytes = 1_900_000).await;
+    let before_load = begin_load(&node).await;
+    purge_after_wal_restart(&node).await;
+    (cluster, node, before_load)
+}
+
+#[tokio::test(start_paused = true)]
+async fn log_repairs_a_load_that_began_before_the_wal_restarted() {
+    for has_crashed_before in [false, true] {
+        let (mut cluster, mut node, _) = start_node_during_load().await;
+        execute_ok(&node, &["INSERT INTO reading VALUES('value-200')"]).await;
+        end_load(&node, LoadFormat::Sql).await;
+        purge_routinely(&node).await;
+        if has_crashed_before {
+            drop(node);
+            node = restart_after_crash(&mut cluster, Vec::new()).await;
+            node.wait_ready(TIMEOUT).await.unwrap();
+            purge_routinely(&node).await;
+        }
+        cluster.network.expects_corruption.store(true, Ordering::Relaxed);
+        flip_text(&wal_path(cluster.dirs[0].path()), "value-200");
+        drop(node);
+        let node = restart_after_crash(&mut cluster, Vec::new()).await;
+        node.wait_ready(TIMEOUT).await.unwrap();
+        let loaded = query(&node, "SELECT name FROM product", ReadLevel::Weak).await;
+        assert_eq!(loaded.unwrap(), ["loaded"], "{has_crashed_before}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn load_holds_the_log_until_the_wal_has_restarted_after_its_end() {
+    let (_cluster, node, before_load) = start_node_during_load().await;
+    assert_eq!(node.status().purged, before_load);
+    end_load(&node, LoadFormat::Sql).await;
+    assert_eq!(purge_routinely(&node).await, before_load);
+    assert!(purge_after_wal_restart(&node).await > before_load);
+}
+
+#[tokio::test(start_paused = true)]
+async fn canceled_load_releases_the_log() {
+    let (_cluster, node, before_load) = start_node_during_load().await;
+    end_load(&node, LoadFormat::Cancel).await;
+    wait_for("the purge", || (node.status().purged > before_load).then_some(())).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn wal_restarts_after_a_load_whose_chunks_a_forced_purge_has_removed() {
+    let (cluster, node, before_load) = start_node_during_load().await;
+    node.snapshots().take(Some(0)).await.unwrap();
+    wait_for("the purge", || (node.status().purged > before_load).then_some(())).await;
+    let header = read_wal_header(&cluster);
+    end_load(&node, LoadFormat::Sql).await;
+    wait_for("the restart", || (read_wal_header(&cluster) != header).then_some(())).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn unfinished_load_does_not_restart_the_wal() {
+    let (cluster, node) = start_node_with_short_log().await;
+    let header = read_wal_header(&cluster);
+    begin_load(&node).await;
+    lengthen_log(&node).await;
+    assert_eq!(read_wal_header(&cluster), header);
+
+    end_load(&node, LoadFormat::Sql).await;
+    wait_for("the purge", || (node.status().purged > 0).then_some(())).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -109,7 +109,7 @@ pub async fn append_chunks(node: &Node, chunks: &[LoadChunk]) {
     }
 }
 
-async fn finish_load(node: &Node, load_id: u64, bytes: &[u8], form: LoadFormat) -> WriteReply {
+pub async fn finish_load(node: &Node, load_id: u64, bytes: &[u8], form: LoadFormat) -> WriteReply {
     let request = LoadRequest {
         load_id,
         bytes: bytes.len() as u64,
