@@ -108,3 +108,24 @@ def test_node_restarts_after_a_failed_fsync_of_a_load(make_cluster, error):
         stored = value
     assert is_acknowledged
     assert "db/current.new" in find_failed_paths(node), "the load has not switched the database"
+
+
+def test_stop_exits_with_an_error_after_a_failed_fsync(make_cluster):
+    cluster = make_cluster(1)
+    [node_disk] = attach_disks(cluster).values()
+    node = cluster.start().leader()
+    node.execute("CREATE TABLE t(id INTEGER PRIMARY KEY)")
+    for number in itertools.count(1):
+        node.execute("INSERT INTO t DEFAULT VALUES")
+        node_disk.fail_fsync(number)
+        code = node.terminate()
+        node_disk.fail_fsync(0)
+        failed_paths = find_failed_paths(node)
+        if len(failed_paths) < number:
+            break
+        assert code == 1, failed_paths[-1]
+        node_disk.cut()
+        node.start().wait_ready()
+        assert node.query("SELECT count(*) FROM t", level="strong") == [[number]]
+    assert code == 0
+    assert "db/1/db.sqlite-wal" in failed_paths, "the stop has not fsynced the WAL"

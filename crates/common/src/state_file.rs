@@ -9,18 +9,25 @@
 //! * A record is written to a temporary file, which is fsynced and renamed over the old file. The directory is then
 //!   fsynced. A crash therefore leaves either the old record or the new one. [`StateFileFormat::write_unsynced`] skips
 //!   the fsyncs for records that may be lost.
+//! * A failed fsync is fatal (invariant D5), however its caller handles the error. It is recorded for
+//!   [`take_fsync_failure`], which the node polls.
 //! * A corrupt file and a file from another release produce different errors, so that the caller can decide how to
 //!   handle corruption.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
 use prost::Message;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::OLDER_RELEASE_HINT;
+
+/// The description of each failed fsync, by path. A test runs several nodes in one process.
+static FSYNC_FAILURES: Mutex<BTreeMap<PathBuf, String>> = Mutex::new(BTreeMap::new());
 
 /// Identifies a type of state file by the magic number and version in its header.
 #[derive(Clone, Copy, Debug)]
@@ -192,24 +199,31 @@ fn parent_dir(path: &Path) -> &Path {
     dir.unwrap_or(Path::new("."))
 }
 
+/// Returns the description of a failed fsync in the data directory `dir`, if there has been one since the last call.
+pub fn take_fsync_failure(dir: &Path) -> Option<String> {
+    let mut failures = FSYNC_FAILURES.lock().unwrap_or_else(PoisonError::into_inner);
+    let (_, description) = failures.extract_if(.., |path, _| path.starts_with(dir)).last()?;
+    Some(description)
+}
+
 fn sync(file: &File, path: &Path) -> Result<(), Error> {
-    file.sync_all().map_err(|source| Error::Fsync {
-        what: format!("fsync {}", path.display()),
-        source,
-    })
+    file.sync_all().map_err(|source| record_fsync_failure(path, source))
+}
+
+fn record_fsync_failure(path: &Path, source: io::Error) -> Error {
+    let what = format!("fsync {}", path.display());
+    let mut failures = FSYNC_FAILURES.lock().unwrap_or_else(PoisonError::into_inner);
+    failures.insert(path.to_owned(), format!("could not {what}: {source}"));
+    Error::Fsync { what, source }
 }
 
 /// Like [`sync`], but reports a full disk as an [`Error::Io`]. Some file systems detect that condition only in an fsync,
 /// and the next attempt writes the whole file again.
 fn sync_temporary_file(file: &File, path: &Path) -> Result<(), Error> {
-    match sync(file, path) {
-        Err(Error::Fsync { what, source })
-            if matches!(source.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) =>
-        {
-            Err(Error::Io { what, source })
-        }
-        result => result,
-    }
+    file.sync_all().map_err(|source| match source.kind() {
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => Error::io("fsync", path)(source),
+        _ => record_fsync_failure(path, source),
+    })
 }
 
 impl Error {

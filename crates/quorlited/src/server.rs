@@ -353,10 +353,14 @@ enum StopReason {
 
 impl From<StopCause> for StopReason {
     fn from(cause: StopCause) -> Self {
-        Self::Failed(match cause {
-            StopCause::Failure(reason) => anyhow!("node stopped to protect data: {reason}"),
-            StopCause::LastCopy(message) => store::Error::DataDir(DataDirError::LastCopy(message)).into(),
-        })
+        Self::Failed(convert_stop_cause(cause))
+    }
+}
+
+fn convert_stop_cause(cause: StopCause) -> Error {
+    match cause {
+        StopCause::Failure(reason) => anyhow!("node stopped to protect data: {reason}"),
+        StopCause::LastCopy(message) => store::Error::DataDir(DataDirError::LastCopy(message)).into(),
     }
 }
 
@@ -515,6 +519,9 @@ impl RunningServer {
             STORE_CLOSE_TIMEOUT.min(STORE_CLOSE_TIMEOUT_MIN + budget.remaining()),
         )
         .await;
+        if let Some(cause) = self.node.stop_cause() {
+            return Err(convert_stop_cause(cause));
+        }
         info!("stopped");
         match queue.unapplied_count() - dropped_earlier {
             0 => Ok(()),

@@ -412,12 +412,23 @@ impl Flusher {
         let mut allocator = self.allocator.take()?;
         self.shared.segment_pool.set_has_thread(true);
         let builder = thread::Builder::new().name("log-allocator".to_owned());
-        builder.spawn(move || allocator.run()).ok()
+        let shared = Arc::clone(&self.shared);
+        let allocate = move || {
+            allocator.run();
+            // Wake an idle flusher, so that a failed fsync stops the log without waiting for the next write. The lock
+            // keeps this notification from falling between the flusher's check and its wait.
+            let _state = shared.state.lock();
+            shared.work_available.notify_all();
+        };
+        builder.spawn(allocate).ok()
     }
 
-    /// Blocks until an operation is queued or the log stops.
+    /// Blocks until an operation is queued, the log stops, or the allocator fails.
     fn wait_for_work(&self) {
-        let idle = |state: &mut LogState| state.queue.is_empty() && state.stop_reason.is_none();
+        let pool = &self.shared.segment_pool;
+        let idle = |state: &mut LogState| {
+            state.queue.is_empty() && state.stop_reason.is_none() && pool.fatal_error().is_none()
+        };
         self.shared
             .work_available
             .wait_while(&mut self.shared.state.lock(), idle);

@@ -203,6 +203,11 @@ impl Node {
         })
     }
 
+    /// Returns why the node has stopped itself, if it has. A failed fsync in [`Self::shutdown`] counts too.
+    pub fn stop_cause(&self) -> Option<StopCause> {
+        self.inner.state.stopped.borrow().clone()
+    }
+
     /// Stops Raft, makes the database durable, checkpoints it, closes all files and unlocks the data directory.
     ///
     /// Interrupts a write that is not proposed yet, and waits for the committed entries that are being applied.

@@ -4,10 +4,12 @@
 //! can stop the node or record an event. A value that one task owns does not belong here.
 
 use std::fmt;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use apply::ApplyStatus;
+use common::state_file;
 use protocol::Position;
 use tokio::sync::{Notify, watch};
 use tracing::error;
@@ -40,6 +42,8 @@ pub(crate) struct NodeState {
     pub archive_upload: Notify,
     /// The log archive's upload that is in progress on this node.
     pub running_upload: RunningUpload,
+    /// The wall clock of this node.
+    pub clock: Arc<dyn Clock>,
     /// Monitors clock skew between nodes. The applier notifies the monitor when write timestamps go backward.
     pub clocks: Arc<ClockMonitor>,
     pub events: EventLog,
@@ -57,6 +61,7 @@ impl NodeState {
             archived_index: AtomicU64::new(0),
             archive_upload: Notify::new(),
             running_upload: RunningUpload::default(),
+            clock: clock.clone(),
             clocks: Arc::new(ClockMonitor::new(clock.clone())),
             events: EventLog::new(clock),
         }
@@ -79,6 +84,13 @@ impl NodeState {
     /// Stops the node because of a [failure](StopCause::Failure).
     pub(crate) fn stop(&self, reason: String) {
         self.stop_with_cause(StopCause::Failure(reason));
+    }
+
+    /// Stops the node if the fsync of a state file in its data directory `dir` has failed (invariant D5).
+    pub(crate) fn stop_after_failed_fsync(&self, dir: &Path) {
+        if let Some(reason) = state_file::take_fsync_failure(dir) {
+            self.stop(reason);
+        }
     }
 
     /// Records why the node must stop, and notifies the tasks that watch `stopped`. Only the first reason is kept.

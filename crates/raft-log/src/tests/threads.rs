@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -9,6 +10,7 @@ use super::{SEGMENT_BYTES, at, expect_ok, ignore_result, make_record, test_optio
 use crate::disk::FsDisk;
 use crate::error::Error;
 use crate::options::LogOptions;
+use crate::testing::MemDisk;
 use crate::{Log, open};
 
 /// Appends one record and waits until it is durable.
@@ -142,6 +144,22 @@ fn oversized_records_can_be_mixed_with_small_ones() {
         found.iter().map(|record| record.position.index).collect::<Vec<u64>>(),
         (31..=60).collect::<Vec<u64>>()
     );
+}
+
+#[test]
+fn failed_fsync_of_the_directory_stops_an_idle_log() {
+    let disk = MemDisk::new();
+    let (log, flusher) = open(Arc::new(disk.clone()), test_options()).expect("opens");
+    let (tx, rx) = mpsc::channel();
+    std::thread::spawn(move || tx.send(flusher.run()));
+    for index in 0..60 {
+        append_and_wait(&log, index, 3_000);
+    }
+    // The purge itself takes one fsync. The allocator then recycles its segments, and fsyncs the directory.
+    disk.fail_syncs_after(1);
+    log.purge(at(1, 59), ignore_result());
+    let result = rx.recv_timeout(Duration::from_secs(60)).expect("the log should stop");
+    assert!(matches!(result, Err(Error::Failed { .. })), "{result:?}");
 }
 
 #[test]

@@ -28,6 +28,7 @@ use crate::node::log_space::LogSpace;
 use crate::node::snapshots::Snapshots;
 use crate::recovery::directory::DirectoryCheck;
 use crate::recovery::identity::DirectoryLock;
+use crate::state::NodeState;
 
 /// The distance that a scratch directory keeps from the disk watermark. It allows for the bytes that SQLite appends
 /// between two checks of the free space, and for the node's own writes in the meantime.
@@ -50,6 +51,8 @@ pub struct Storage {
     log: Log,
     pub(crate) databases: Arc<Databases>,
     directory: Arc<DirectoryCheck>,
+    dir: PathBuf,
+    state: Arc<NodeState>,
     runner: Runner,
     disk_space: Arc<DiskSpace>,
     disk_watermark: u64,
@@ -68,6 +71,8 @@ impl Storage {
             log: components.log.clone(),
             databases: components.databases.clone(),
             directory: components.directory.clone(),
+            dir: components.config.dir.clone(),
+            state: components.state.clone(),
             runner: components.environment.runner,
             disk_space: components.disk_space.clone(),
             disk_watermark: components.config.disk_watermark,
@@ -176,7 +181,13 @@ impl Storage {
         // A script can replace the directory and stop the node between two periodic checks.
         let directory = self.directory.clone();
         let _ = self.runner.run_blocking(move || directory.run()).await;
-        match self.executor.make_durable().await {
+        // Only the first call distinguishes a failed fsync, which it records as the cause of the stop.
+        let durable = match self.executor.sync_applied_urgently(&self.state).await {
+            Ok(()) => self.executor.make_durable().await.map_err(|error| error.to_string()),
+            Err(error) => Err(error.to_string()),
+        };
+        self.state.stop_after_failed_fsync(&self.dir);
+        match durable {
             Ok(_) => self.checkpoints.complete_at_shutdown().await,
             Err(error) => {
                 warn!(%error, "could not make the database durable; the log will be replayed at the next startup");

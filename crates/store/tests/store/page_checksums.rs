@@ -254,6 +254,39 @@ async fn sole_voter_serves_its_other_pages_until_the_file_is_accepted() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn sole_voter_does_not_accept_corruption_after_another_program_has_read_its_file() {
+    for has_complete_checkpoint in [true, false] {
+        let mut cluster = form_cluster_with_price(&["a"]).await;
+        execute_ok(&cluster.leader().await, &["INSERT INTO invoice VALUES('latest')"]).await;
+        let failing = (!has_complete_checkpoint).then(|| FailingCheckpoints::install(&cluster.nodes));
+        let node = restart(&mut cluster, "a", |dir| {
+            drop(failing);
+            flip_price(dir);
+            run_outside(dir, "SELECT * FROM invoice");
+        })
+        .await;
+        assert_price_is_unreadable(&node).await;
+        // The pages that the other program has copied from the WAL are intact.
+        let invoices = query(&node, "SELECT value FROM invoice", ReadLevel::Weak).await;
+        assert_eq!(invoices.unwrap(), ["latest"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_stops_if_the_fsync_of_a_state_file_fails() {
+    let mut cluster = form_cluster_with_price(&["a"]).await;
+    let node = restart(&mut cluster, "a", |dir| {
+        flip_price(dir);
+        // This device accepts writes, but rejects an fsync.
+        std::os::unix::fs::symlink("/dev/null", dir.join("corruption.new")).unwrap();
+    })
+    .await;
+    assert_price_is_unreadable(&node).await;
+    let cause = tokio::time::timeout(TIMEOUT, node.wait_stopped()).await.unwrap();
+    assert!(cause.to_string().contains("corruption.new"), "{cause}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn sole_voter_that_needs_a_corrupt_page_to_start_names_the_page_and_the_remedies() {
     let mut cluster = form_cluster_with_price(&["a"]).await;
     let config = stop_named(&mut cluster, "a").await;

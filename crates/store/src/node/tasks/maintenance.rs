@@ -10,6 +10,7 @@
 //! The loop leaves the file system, which may hang, to a [`DiskWorker`]. Other slow work, such as a snapshot or a
 //! membership change, runs in separate tasks, at most one of each kind at a time.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -64,6 +65,7 @@ const FORKS_TRIM_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(super) struct Maintenance {
     peer: Peer,
+    dir: PathBuf,
     raft_node: Arc<RaftNode>,
     membership_changes: Arc<MembershipChanges>,
     databases: Arc<Databases>,
@@ -107,6 +109,7 @@ impl Task for Maintenance {
             {
                 tokio::time::sleep(BUSY_INTERVAL).await;
             }
+            self.raft_node.state.stop_after_failed_fsync(&self.dir);
             self.clean_up_disk().await;
             let status = self.raft_node.status();
             self.observe(&status);
@@ -126,6 +129,7 @@ impl Maintenance {
         let now = Instant::now();
         Self {
             peer: components.peer.clone(),
+            dir: components.config.dir.clone(),
             raft_node: components.consensus.node.clone(),
             membership_changes: components.consensus.membership.clone(),
             databases: components.databases.clone(),
