@@ -222,11 +222,13 @@ impl Reader {
                     self.wait_unless_blocked(level, raft_node.wait_until_current(read.timeout))
                         .await?;
                 }
+                if !self.reads.is_recently_confirmed() {
+                    self.confirm_doubtful_leadership(read.timeout).await?;
+                }
             }
             ReadLevel::Linearizable => {
                 let read_index = tokio::time::timeout(read.timeout, self.reads.fetch_read_index_on_any_node()).await;
-                let at =
-                    read_index.map_err(|_| Error::LeaderUnverified("timed out waiting for a quorum".to_owned()))??;
+                let at = read_index.map_err(|_| make_quorum_timeout_error())??;
                 if *raft_node.state.applied.borrow() < at {
                     self.wait_unless_blocked(level, raft_node.wait_applied_while_connected(at, read.timeout))
                         .await?;
@@ -239,6 +241,23 @@ impl Reader {
                 .await?;
         }
         Ok(ReadConfirmation { index })
+    }
+
+    /// Returns the term in which this node is the current leader. Confirms that with a quorum first if this node may have
+    /// been deposed without its knowledge, e.g. during a stall.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::NotLeader`], or [`Error::LeaderUnverified`] if no quorum responds within `timeout`.
+    pub(super) fn confirm_doubtful_leadership(&self, timeout: Duration) -> BoxFuture<'_, Result<u64, Error>> {
+        Box::pin(async move {
+            let term = self.raft_node.require_leadership(Leadership::Current)?;
+            if !self.reads.is_recently_confirmed() {
+                let confirmed = tokio::time::timeout(timeout, self.reads.confirm_read_index());
+                term.run(confirmed).await?.map_err(|_| make_quorum_timeout_error())??;
+            }
+            Ok(term.number)
+        })
     }
 
     /// Waits until this node has applied the `min_index` of `read`, whose level resolves to `level`.
@@ -325,6 +344,10 @@ impl Reader {
     pub fn statement_statistics(&self) -> &StatementStatistics {
         &self.databases.options().statistics
     }
+}
+
+fn make_quorum_timeout_error() -> Error {
+    Error::LeaderUnverified("timed out waiting for a quorum".to_owned())
 }
 
 /// Why a node cannot keep a live query or a change feed current.

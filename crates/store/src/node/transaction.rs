@@ -743,10 +743,11 @@ impl InteractiveTransaction {
                 .unwrap_or_else(|| transactions.enforces_foreign_keys()),
             counters,
         };
+        let remaining = || deadline.saturating_duration_since(Instant::now());
         // Followers may already show any entry in the log.
         let log_end = transactions.last_log_index();
         let mut unconfirmed_term = if options.starts_at_head {
-            transactions.raft_node.leader_term(Leadership::Current)
+            transactions.reader.confirm_doubtful_leadership(remaining()).await.ok()
         } else {
             None
         };
@@ -758,7 +759,6 @@ impl InteractiveTransaction {
             Some(fork) => fork,
             None => {
                 unconfirmed_term = None;
-                let remaining = || deadline.saturating_duration_since(Instant::now());
                 let request = ReadRequest {
                     timeout: remaining(),
                     ..self.consistency

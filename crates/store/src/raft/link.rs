@@ -254,6 +254,8 @@ struct LinkState {
     responded_at: Option<Instant>,
     /// The last term in which the peer accepted this node as its leader, and when it last did so.
     acknowledgment: Option<(u64, Instant)>,
+    /// The term of the latest heartbeat or keepalive that the peer has accepted, and when that request was sent.
+    accepted_request: Option<(u64, Instant)>,
     /// When a heartbeat was last sent.
     heartbeat_at: Option<Instant>,
     /// The floors that a heartbeat to a read replica last contained, and when it was sent.
@@ -327,6 +329,19 @@ impl LinkStatus {
         let now = Instant::now();
         state.responded_at = Some(now);
         state.acknowledgment = state.acknowledgment.max(Some((term, now)));
+    }
+
+    /// Returns when the latest heartbeat or keepalive of `term` that the peer has accepted was sent.
+    pub(crate) fn accepted_request_sent_at(&self, term: u64) -> Option<Instant> {
+        let request = self.state.lock().accepted_request;
+        request.and_then(|(accepted, sent_at)| (accepted == term).then_some(sent_at))
+    }
+
+    /// Like [`Self::record_acknowledgment`], for a heartbeat or a keepalive that was sent at `sent_at` or later.
+    pub(crate) fn record_accepted_request(&self, term: u64, sent_at: Instant) {
+        self.record_acknowledgment(term);
+        let mut state = self.state.lock();
+        state.accepted_request = state.accepted_request.max(Some((term, sent_at)));
     }
 
     pub(crate) fn record_heartbeat(&self) {
@@ -533,8 +548,9 @@ impl<'a> Connection<'a> {
         self.status.record_response(request.timed_from.map(|at| at.elapsed()));
         if let (Some(term), Some(ControlResponseKind::Keepalive(report))) = (request.leader_term, &response.kind)
             && report.term <= term
+            && let Some(sent_at) = request.timed_from
         {
-            self.status.record_acknowledgment(term);
+            self.status.record_accepted_request(term, sent_at);
         }
         if let Some(reply) = request.reply {
             let unknown = || messages::invalid_data("unknown response type; the peer may be running a newer version");

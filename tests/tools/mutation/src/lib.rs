@@ -146,6 +146,8 @@ pub enum Mutation {
     QuarantineOnStatementCorruption,
     /// A new leader serves `weak` reads before it has applied the entries of earlier terms (invariant D10).
     ReadBeforeCurrent,
+    /// A leader that no quorum has acknowledged recently serves `weak` reads and transactions without a confirmation.
+    ReadAfterStall,
     /// The leader takes a backup without confirming that it has every acknowledged write (invariant D8).
     BackupWithoutConfirmation,
     /// The vote of a voter that has lost acknowledged entries counts like any other vote (invariant D1).
@@ -224,6 +226,7 @@ pub const MUTATION_NAMES: &[(&str, Mutation)] = &[
     ("no-withheld-checksum", Mutation::NoWithheldChecksum),
     ("keep-pending-commits", Mutation::KeepPendingCommits),
     ("read-before-current", Mutation::ReadBeforeCurrent),
+    ("read-after-stall", Mutation::ReadAfterStall),
     ("backup-without-confirmation", Mutation::BackupWithoutConfirmation),
     ("no-floor-check", Mutation::NoFloorCheck),
     ("no-snapshot-check", Mutation::NoSnapshotCheck),

@@ -269,6 +269,8 @@ pub struct SimPlan {
     /// nodes must agree in the end. In a mutation run, the final check does not wait for such repairs, because a repair
     /// could hide the bug.
     pub has_all_safeguards: bool,
+    /// Whether the run ends with a stall of the leader, instead of a random availability scenario.
+    pub targets_stall: bool,
     /// Interval at which nodes exchange health reports, in milliseconds.
     pub compare_interval_ms: u64,
     /// Interval at which the leader starts a verification, in which every node hashes its full content, in
@@ -370,6 +372,7 @@ impl SimPlan {
             idle_difference,
             uses_write_lock: !SeededRng::new(seed, "turns").one_in(3),
             has_all_safeguards: mutation.is_none(),
+            targets_stall: mutation == Some(Mutation::ReadAfterStall),
             compare_interval_ms: if is_compared || needs_reports {
                 *later_rng.pick(&[50, 200, 700])
             } else {
@@ -668,6 +671,7 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         | Mutation::AckBeforeMajority
         | Mutation::ApplyTwice
         | Mutation::ReadWithoutIndex
+        | Mutation::ReadAfterStall
         | Mutation::OldTransaction
         | Mutation::NoSavepoint
         | Mutation::NoStructureCheck

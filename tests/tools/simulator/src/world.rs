@@ -503,7 +503,7 @@ impl World {
             }
             None => {}
         }
-        if self.plan.has_all_safeguards && self.plan.workload == SimWorkload::Mixed {
+        if (self.plan.has_all_safeguards || self.plan.targets_stall) && self.plan.workload == SimWorkload::Mixed {
             index = self.check_availability().await.unwrap_or(index);
         }
         self.check_contents(index).await

@@ -123,6 +123,11 @@ fn detects_a_stale_read_in_a_transaction_on_a_deposed_leader() {
 }
 
 #[test]
+fn detects_a_weak_read_on_a_stalled_leader() {
+    assert_detected("read-after-stall", 1..30, &["on the stalled leader"]);
+}
+
+#[test]
 fn detects_a_weak_read_on_a_leader_that_is_not_current() {
     assert_detected("read-before-current", 1..30, &["a weak read on"]);
 }

@@ -25,6 +25,7 @@ use crate::member::Leadership;
 use crate::raft::messages::{ControlRequestKind, ControlResponseKind, ReadIndexRequest, ReadIndexResponse, TermReport};
 use crate::raft::node::RaftNode;
 use crate::raft::read::confirmation::{Confirmation, ReadIndex};
+use crate::raft::read::recency::QuorumRecency;
 use crate::raft::read::rounds::{ReadIndexSource, ReadRounds, limit_round};
 use crate::raft::terms::{TERMS_MAX, TermStart};
 use crate::raft::{data_loss, membership};
@@ -39,6 +40,7 @@ pub(crate) struct ReadIndexes {
     leader_rounds: Arc<ReadRounds<LeaderReadIndex>>,
     /// Batches linearizable reads while this node is a follower, and fetches one read index from the leader per batch.
     follower_rounds: Arc<ReadRounds<FollowerReadIndex>>,
+    recency: QuorumRecency,
 }
 
 impl ReadIndexes {
@@ -47,8 +49,14 @@ impl ReadIndexes {
         Self {
             leader_rounds: ReadRounds::new(LeaderReadIndex { node: node.clone() }, timeout),
             follower_rounds: ReadRounds::new(FollowerReadIndex { node: node.clone() }, timeout),
+            recency: QuorumRecency::new(),
             node,
         }
+    }
+
+    /// Returns whether a quorum has confirmed this leader so recently that no successor can be expected.
+    pub(crate) fn is_recently_confirmed(&self) -> bool {
+        self.recency.is_recent(&self.node)
     }
 
     /// Confirms this node's leadership, and returns the index that must be applied before a linearizable read may run.

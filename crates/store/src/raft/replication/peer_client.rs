@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use net::Channel;
 use parking_lot::Mutex;
+use tokio::time::Instant;
 use tracing::{debug, warn};
 
 use crate::error::error_chain;
@@ -79,12 +80,13 @@ impl RaftPeerClient {
                 ..*request
             })
         };
+        let sent_at = Instant::now();
         let ControlResponseKind::Append(response) = self.link.call(ControlRequestKind::Heartbeat(message)).await?
         else {
             return Err(messages::invalid_data("unexpected response to append request"));
         };
         if response.kind() != AppendResponseKind::HigherVote {
-            self.link.status.record_acknowledgment(term);
+            self.link.status.record_accepted_request(term, sent_at);
         }
         Ok(response)
     }

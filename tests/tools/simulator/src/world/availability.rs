@@ -9,6 +9,7 @@ use std::time::Duration;
 use protocol::request::{ReadLevel, RequestKind, Statement};
 use store::member::Leadership;
 use store::node::ReadRequest;
+use store::node::transaction::{BeginOptions, RequestOptions, TransactionMode};
 use store::problems::ProblemKind;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -26,6 +27,9 @@ const FAILOVER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long a leader waits for an fsync before it gives way.
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Much shorter than the time for which an isolated leader outlasts the election of its successor.
+const ELECTION_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// How long a healthy cluster is observed.
 const STEADY_DURATION: Duration = Duration::from_secs(10);
@@ -45,6 +49,8 @@ enum Scenario {
     Failover,
     /// Another voter takes over after the leader's disk hangs.
     HungDisk,
+    /// Another voter takes over while the leader stalls, and the stalled leader then serves no outdated data.
+    Stall,
 }
 
 impl World {
@@ -59,10 +65,16 @@ impl World {
             Scenario::ClusterPause,
             Scenario::Failover,
             Scenario::HungDisk,
+            Scenario::Stall,
         ];
         // A failover needs a quorum without the leader.
-        let possible = &scenarios[..if self.plan.voters > 2 { 5 } else { 3 }];
-        let scenario = *SeededRng::new(self.plan.seed, "availability").pick(possible);
+        let possible = &scenarios[..if self.plan.voters > 2 { scenarios.len() } else { 3 }];
+        let picked = *SeededRng::new(self.plan.seed, "availability").pick(possible);
+        let scenario = if self.plan.targets_stall {
+            Scenario::Stall
+        } else {
+            picked
+        };
         self.trace
             .record_line("sim", format_args!("checking availability: {scenario:?}"));
         let result = self.run_scenario(scenario).await;
@@ -95,12 +107,58 @@ impl World {
                 self.machines[machine].clock.stall_syncs(time_max);
                 return self.write_after_failover(term, time_max).await;
             }
+            Scenario::Stall => return self.read_from_stalled_leader(machine, &leader).await,
         };
         if leader.node.status().term == term && leader.node.is_leader(Leadership::Elected) {
             Ok(index)
         } else {
             Err("a healthy cluster lost its leader".to_owned())
         }
+    }
+
+    /// Stalls the `leader` until its successor has acknowledged a write, and then reads from it, before it has received
+    /// any of the messages that were waiting.
+    async fn read_from_stalled_leader(&self, machine: MachineId, leader: &RunningNode) -> Result<u64, String> {
+        let node = &leader.node;
+        let term = node.status().term;
+        self.set_routes_paused(machine, true);
+        // A write that is sent to the stalled leader would wait until that leader has stepped down.
+        let elected = async {
+            while self.leader().is_none_or(|(elected, _)| elected == machine) {
+                sleep(ELECTION_POLL_INTERVAL).await;
+            }
+        };
+        timeout(FAILOVER_TIMEOUT, elected).await.ok();
+        let written = self.write_after_failover(term, FAILOVER_TIMEOUT).await;
+        self.set_routes_paused(machine, false);
+        let index = written?;
+        let read = async {
+            let request = ReadRequest::new(ReadLevel::Weak, REQUEST_TIMEOUT);
+            node.reader().confirm_read(request).await.ok()?;
+            Some(node.applied())
+        };
+        let transact = async {
+            let begun = node
+                .transactions()
+                .begin(TransactionMode::Write, BeginOptions::default(), REQUEST_TIMEOUT);
+            let options = RequestOptions::new(RequestKind::Request, REQUEST_TIMEOUT);
+            begun
+                .await
+                .ok()?
+                .run(vec![Statement::new("SELECT 1")], options)
+                .await
+                .ok()?;
+            Some(node.applied())
+        };
+        let (read_at, transacted_at) = tokio::join!(biased; read, transact);
+        for (operation, applied) in [("weak read", read_at), ("transaction", transacted_at)] {
+            if applied.is_some_and(|applied| applied < index) {
+                return Err(format!(
+                    "a {operation} on the stalled leader missed the acknowledged entry {index}"
+                ));
+            }
+        }
+        Ok(index)
     }
 
     async fn survive_pause(self: &Arc<Self>) -> Result<u64, String> {

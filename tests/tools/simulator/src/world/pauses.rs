@@ -24,7 +24,7 @@ impl World {
         });
     }
 
-    fn set_routes_paused(&self, machine: MachineId, is_paused: bool) {
+    pub(super) fn set_routes_paused(&self, machine: MachineId, is_paused: bool) {
         for other in (0..self.machines.len()).filter(|other| *other != machine) {
             for (from, to) in [(machine, other), (other, machine)] {
                 self.network.update_route(from, to, |route| route.is_paused = is_paused);
