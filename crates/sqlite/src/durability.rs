@@ -6,17 +6,18 @@ use std::sync::Arc;
 use protocol::{Position, fault};
 
 use crate::durability::checkpoint::WalFile;
+use crate::durability::device_reader::DeviceReader;
 use crate::durability::flush_mark::FlushMark;
 use crate::error::Error;
 use crate::ffi::head::{Head, WalGauge, WalPosition};
 use crate::storage::checksums::PageChecksums;
-use crate::storage::disk::device_reader::DeviceReader;
 use crate::storage::wal;
 use crate::storage::wal::{WalFloor, WalFrameReader};
 
 pub(crate) mod checkpoint;
 pub(crate) mod checksums;
 pub(crate) mod database_file;
+mod device_reader;
 pub(crate) mod flush_mark;
 pub(crate) mod wal_link;
 pub(crate) mod wal_validation;

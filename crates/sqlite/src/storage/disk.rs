@@ -1,7 +1,6 @@
 //! Access to the disk, apart from SQLite's own file I/O: failure tracking, fault injection, reserved space and
 //! temporary files.
 
-pub(crate) mod device_reader;
 mod failure;
 mod file;
 mod floor;

@@ -17,7 +17,7 @@ const ALIGNMENT_BYTES: usize = 64 * 1024;
 const CHUNK_BYTES: usize = 4 * ALIGNMENT_BYTES;
 
 /// Reads a file sequentially. On a file system without direct I/O, it reads from the page cache.
-pub(crate) struct DeviceReader {
+pub(super) struct DeviceReader {
     path: PathBuf,
     file: File,
     buffer: Vec<u8>,
@@ -28,7 +28,7 @@ pub(crate) struct DeviceReader {
 }
 
 impl DeviceReader {
-    pub(crate) fn open(path: &Path) -> io::Result<Self> {
+    pub(super) fn open(path: &Path) -> io::Result<Self> {
         let file = match File::options().read(true).custom_flags(DIRECT_IO_FLAG).open(path) {
             Err(error) if error.kind() == ErrorKind::InvalidInput => File::open(path)?,
             opened => opened?,
