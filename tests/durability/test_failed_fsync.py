@@ -111,7 +111,7 @@ def test_node_restarts_after_a_failed_fsync_of_a_load(make_cluster, error):
 
 
 def test_stop_exits_with_an_error_after_a_failed_fsync(make_cluster):
-    cluster = make_cluster(1)
+    cluster = make_cluster(1, flags=["-stop-delay", "0s"])
     [node_disk] = attach_disks(cluster).values()
     node = cluster.start().leader()
     node.execute("CREATE TABLE t(id INTEGER PRIMARY KEY)")
