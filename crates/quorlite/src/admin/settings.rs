@@ -54,7 +54,7 @@ pub fn run_settings_command(arguments: &SettingsArguments) -> anyhow::Result<Exi
     })
 }
 
-pub(super) fn fetch_settings(client: &ApiClient) -> Result<Received<CurrentSettings>, ClientError> {
+pub(crate) fn fetch_settings(client: &ApiClient) -> Result<Received<CurrentSettings>, ClientError> {
     client.fetch(&OutgoingRequest::get("quorlite/settings"))?.parse()
 }
 

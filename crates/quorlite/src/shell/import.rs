@@ -17,6 +17,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Instant;
 
+use crate::admin::settings::fetch_settings;
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout, WRITE_BYTES_MAX};
 use crate::output::OutputMode;
@@ -144,6 +145,15 @@ fn references_itself(session: &Session, table: &str) -> Result<bool, ClientError
     Ok(!query_rows(&session.client, &query, RequestTimeout::Default, None)?.is_empty())
 }
 
+/// Returns false if the cluster setting `changes` is known to be off. Not every user may read the settings.
+fn may_capture_changes(session: &Session) -> Result<bool, ClientError> {
+    match fetch_settings(&session.client) {
+        Ok(settings) => Ok(settings.changes),
+        Err(ClientError::Interrupted) => Err(ClientError::Interrupted),
+        Err(_) => Ok(true),
+    }
+}
+
 /// Prints the row count and the inferred columns. If `is_new` is true (the import creates the table), also explains why
 /// any column that looks numeric is stored as TEXT.
 fn print_plan(session: &Session, plan: &ImportPlan, table: &str, is_new: bool) -> Result<(), ClientError> {
@@ -207,7 +217,7 @@ impl Import<'_> {
     }
 
     /// Imports the rows into a staging table in several requests. Then renames the staging table, or copies its rows
-    /// into the existing table.
+    /// into the target.
     fn import_through_staging_table(&self, session: &Session, table: &str, is_new: bool) -> Result<(), ClientError> {
         self.counter.reset();
         let _progress = ProgressBar::show(&self.counter);
@@ -229,7 +239,10 @@ impl Import<'_> {
             let columns = self.plan.column_list();
             let copy = format!("INSERT INTO {to}({columns}) SELECT {columns} FROM {from}");
             let remove = format!("DROP TABLE {from}");
-            let outcome = if is_new {
+            let outcome = if is_new && may_capture_changes(session)? {
+                // A consumer that selects the target by its name would never receive the rows of a renamed table.
+                run_atomically(session, &[&self.plan.create_table_sql(table), &copy, &remove])
+            } else if is_new {
                 // SQLite renames no table while any view or trigger is invalid, e.g. because it reads a missing table.
                 match execute_transaction(
                     session,

@@ -1,5 +1,7 @@
 //! Imports, dumps and migrations that exceed the size of one write on a node with little memory.
 
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpStream;
 use std::process::Command;
 
 use launcher::Node;
@@ -59,6 +61,28 @@ fn import_creates_a_table_even_if_a_view_prevents_the_rename() {
         let definition = node.execute("SELECT sql FROM sqlite_schema WHERE name = 't'");
         assert!(definition.contains("(id INTEGER, body TEXT)"), "{definition}");
     }
+}
+
+#[test]
+fn staged_import_is_captured_under_the_name_of_the_new_table() {
+    let config = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&config, r#"{"endpoint": "stdout", "table_filter": "^t$"}"#).unwrap();
+    let node = Node::start_with(&[
+        "-http-body-bytes-max=64KB",
+        "-cdc-config",
+        config.path().to_str().unwrap(),
+    ]);
+    let printed = import_rows(&node, &make_csv_rows(100)).unwrap();
+    assert!(printed.contains("staging table"), "{printed}");
+    assert_has_rows(&node, "t", 100);
+    node.execute("DROP TABLE t");
+    let mut feed = TcpStream::connect(node.http_address()).unwrap();
+    feed.set_read_timeout(Some(test_wait::TEST_TIMEOUT)).unwrap();
+    feed.write_all(b"GET /db/changes?from=0&tables=t HTTP/1.0\r\n\r\n")
+        .unwrap();
+    let lines = BufReader::new(feed).lines().map(Result::unwrap);
+    let messages: String = lines.take_while(|line| !line.contains(r#"DROP TABLE t""#)).collect();
+    assert_eq!(messages.matches(r#""table":"t""#).count(), 100);
 }
 
 #[test]
