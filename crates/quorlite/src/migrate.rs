@@ -7,6 +7,7 @@
 
 mod dry_run;
 mod files;
+mod missing_keys;
 mod request;
 
 use std::collections::BTreeMap;

@@ -8,6 +8,9 @@
 //!  record them again, and fail if any of them is new
 //! ```
 //!
+//! A row ID does not always identify a violation, e.g. after a table rebuild. If violations remain, the request is
+//! therefore rolled back, and sent again with the statements that also compare the [missing keys](super::missing_keys).
+//!
 //! Source: <https://sqlite.org/lang_altertable.html#otheralter>
 
 use std::ops::Range;
@@ -20,6 +23,7 @@ use serde_json::Value;
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit};
 use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, Upload, WRITE_BYTES_MAX};
 use crate::migrate::files::Migration;
+use crate::migrate::missing_keys::{self, Side};
 use crate::syntax::quote_literal;
 
 const CREATE_HISTORY_TABLE: &str = "CREATE TABLE IF NOT EXISTS quorlite_migrations(name TEXT PRIMARY KEY NOT NULL, \
@@ -28,18 +32,20 @@ const CREATE_HISTORY_TABLE: &str = "CREATE TABLE IF NOT EXISTS quorlite_migratio
 /// Creates the temporary tables that are used to detect new foreign key violations.
 ///
 /// * `quorlite_violations` has one row for each violation. `n` is -1 for a violation that was found before the
-///   migration, and 1 for a violation that was found after it, so a violation that already existed sums to 0.
+///   migration, and 1 for a violation that was found after it, so a violation that already existed sums to 0. A row with
+///   a `missing_key` describes a violation by that key instead of its row ID.
 /// * `quorlite_rowids` records the `definition` of each table with violations, once before and once after the
 ///   migration. If the two definitions are equal, the table's rowids are treated as unchanged, so its violations can be
 ///   matched by rowid.
 const CREATE_VIOLATION_TABLES: [&str; 2] = [
-    "CREATE TEMP TABLE quorlite_violations(child COLLATE NOCASE, parent COLLATE NOCASE, row_id, n NOT NULL)",
+    "CREATE TEMP TABLE quorlite_violations(child COLLATE NOCASE, parent COLLATE NOCASE, row_id, missing_key, \
+     n NOT NULL)",
     "CREATE TEMP TABLE quorlite_rowids(child COLLATE NOCASE, definition)",
 ];
 const RECORD_VIOLATIONS_BEFORE: &str =
-    "INSERT INTO temp.quorlite_violations SELECT [table], parent, [rowid], -1 FROM pragma_foreign_key_check";
+    "INSERT INTO temp.quorlite_violations SELECT [table], parent, [rowid], NULL, -1 FROM pragma_foreign_key_check";
 const RECORD_VIOLATIONS_AFTER: &str =
-    "INSERT INTO temp.quorlite_violations SELECT [table], parent, [rowid], 1 FROM pragma_foreign_key_check";
+    "INSERT INTO temp.quorlite_violations SELECT [table], parent, [rowid], NULL, 1 FROM pragma_foreign_key_check";
 /// Records the definition of each table with violations, to detect whether the migration may have changed its rowids.
 ///
 /// Rebuilding a table (copying its rows to a new table) changes the rowids, unless the table has an INTEGER PRIMARY
@@ -52,11 +58,15 @@ const RECORD_DEFINITIONS: &str = "INSERT INTO temp.quorlite_rowids SELECT t.name
     WHERE t.type = 'table' AND t.name COLLATE NOCASE IN (SELECT child FROM temp.quorlite_violations)";
 /// A subquery that returns the foreign key violations that the migration added. If a table's rowids are unchanged, its
 /// violations before and after the migration are matched by rowid. Otherwise, the subquery compares the number of
-/// violations for each pair of child and parent table.
+/// violations for each pair of child and parent table. The missing keys are compared too, if they were recorded.
 const NEW_VIOLATIONS: &str = "(SELECT child, parent, sum(n) AS n FROM temp.quorlite_violations \
-    GROUP BY child, parent, iif(child IN \
+    GROUP BY child, parent, missing_key, iif(child IN \
     (SELECT child FROM temp.quorlite_rowids GROUP BY child HAVING count(DISTINCT definition) = 1), row_id, NULL) \
     HAVING sum(n) > 0)";
+
+/// Rolls the request back if any violation remains, by inserting NULL into a NOT NULL column.
+const FAIL_ON_ANY_VIOLATION: &str =
+    "INSERT INTO temp.quorlite_violations(n) SELECT NULL FROM temp.quorlite_violations WHERE n = 1";
 
 /// The result of one statement.
 #[derive(Default, Deserialize)]
@@ -83,11 +93,21 @@ enum StatementPurpose {
     FailOnNewViolations,
 }
 
+/// The positions of the statements that the second attempt of a migration replaces.
+struct KeyCheck {
+    /// The queries for the violated foreign keys, which become the statements that record the missing keys.
+    before: usize,
+    after: usize,
+    /// [`FAIL_ON_ANY_VIOLATION`], which follows the statement that fails on new violations.
+    guard: usize,
+}
+
 /// The statements of a request.
 #[derive(Default)]
 pub struct Batch {
     statements: Vec<String>,
     origins: Vec<StatementPurpose>,
+    key_checks: Vec<KeyCheck>,
 }
 
 impl Batch {
@@ -120,42 +140,80 @@ impl Batch {
     pub fn push_migration(&mut self, migration: &Migration, options: &Options) -> anyhow::Result<Range<usize>> {
         let start = self.push("PRAGMA foreign_keys=OFF");
         self.push_history_row(migration);
+        let mut keys_before = None;
         if options.checks_foreign_keys {
             self.push_with_purpose(StatementPurpose::Bookkeeping, &CREATE_VIOLATION_TABLES);
             self.push_with_purpose(
                 StatementPurpose::FindViolations,
                 &[RECORD_VIOLATIONS_BEFORE, RECORD_DEFINITIONS],
             );
+            keys_before = Some(self.push_key_query(Side::Before));
         }
         for (line, sql) in migration.statements()? {
             self.push_with_purpose(StatementPurpose::Line(line), &[sql]);
         }
-        if options.checks_foreign_keys {
+        if let Some(before) = keys_before {
             let describe = format!(
                 "SELECT sum(n) || ' more row(s) in ' || child || ' refer to a missing row in ' || parent \
                  FROM {NEW_VIOLATIONS} GROUP BY child, parent"
             );
             self.push_with_purpose(
                 StatementPurpose::FindViolations,
-                &[RECORD_VIOLATIONS_AFTER, RECORD_DEFINITIONS, &describe],
+                &[RECORD_VIOLATIONS_AFTER, RECORD_DEFINITIONS],
             );
+            let after = self.push_key_query(Side::After);
+            self.push_with_purpose(StatementPurpose::FindViolations, &[&describe]);
             // If there is a new foreign key violation, this statement inserts NULL into a NOT NULL column. The
             // resulting error rolls back the request.
             let fail = format!("INSERT INTO temp.quorlite_violations(n) SELECT NULL FROM {NEW_VIOLATIONS}");
             self.push_with_purpose(StatementPurpose::FailOnNewViolations, &[&fail]);
+            let guard = self.push(FAIL_ON_ANY_VIOLATION);
+            self.key_checks.push(KeyCheck { before, after, guard });
             self.push("DROP TABLE temp.quorlite_violations; DROP TABLE temp.quorlite_rowids");
         }
         Ok(start..self.statements.len())
     }
 
+    fn push_key_query(&mut self, side: Side) -> usize {
+        self.push_with_purpose(
+            StatementPurpose::FindViolations,
+            &[&missing_keys::select_violated_keys(side)],
+        );
+        self.statements.len() - 1
+    }
+
     /// Sends the statements to `/db/request` with the additional query `parameters`, and shows a progress indicator
-    /// while it waits.
+    /// while it waits. Sends them a second time if the missing keys must be compared.
     ///
     /// # Errors
     ///
     /// Fails if the request as a whole fails. The error of an individual statement is returned in that statement's
     /// result.
     pub fn send(
+        &mut self,
+        client: &ApiClient,
+        parameters: &str,
+        options: &Options,
+    ) -> anyhow::Result<Vec<StatementResult>> {
+        let results = self.send_once(client, parameters, options)?;
+        let mut is_repeated = false;
+        for KeyCheck { before, after, guard } in std::mem::take(&mut self.key_checks) {
+            let has_only_guard_failed = results.get(guard).is_some_and(|result| result.error.is_some())
+                && results[before..guard].iter().all(|result| result.error.is_none());
+            if has_only_guard_failed {
+                self.statements[before] = missing_keys::record(Side::Before, &results[before].values);
+                self.statements[after] = missing_keys::record(Side::After, &results[after].values);
+                self.statements[guard] = "SELECT 1".to_owned();
+                is_repeated = true;
+            }
+        }
+        if is_repeated {
+            return self.send_once(client, parameters, options);
+        }
+        Ok(results)
+    }
+
+    fn send_once(
         &self,
         client: &ApiClient,
         parameters: &str,

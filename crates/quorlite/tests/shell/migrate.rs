@@ -245,6 +245,39 @@ fn fixing_one_foreign_key_violation_does_not_hide_a_new_one() {
 }
 
 #[test]
+fn a_new_orphan_is_found_where_row_ids_do_not_identify_it() {
+    let node = Node::start();
+    for options in ["", "WITHOUT ROWID"] {
+        node.execute(&format!(
+            "DROP TABLE IF EXISTS quorlite_migrations; DROP TABLE IF EXISTS parent; DROP TABLE IF EXISTS child;
+             CREATE TABLE parent(a, b, PRIMARY KEY(a, b)); INSERT INTO parent VALUES(1, 1), (1, 2);
+             CREATE TABLE child(id TEXT PRIMARY KEY, a, b, FOREIGN KEY(a, b) REFERENCES parent) {options};
+             INSERT INTO child VALUES('kept', 1, 1), ('null', 5, NULL), ('stray', 1, 99)"
+        ));
+        let rebuild = format!(
+            "CREATE TABLE new(id TEXT PRIMARY KEY, x, y, FOREIGN KEY(x, y) REFERENCES parent(a, b)) {options};
+             INSERT INTO new SELECT * FROM child ORDER BY id DESC; DROP TABLE child; ALTER TABLE new RENAME TO child;"
+        );
+        for trade in [
+            format!("{rebuild} DELETE FROM parent WHERE b = 1"),
+            "INSERT INTO child VALUES('new', 1, 98)".to_owned(),
+        ] {
+            let directory = Directory::new(&[("1.sql", &format!("DELETE FROM child WHERE b = 99; {trade}"))]);
+            for args in [&["--dry-run"][..], &[]] {
+                let message = "FOREIGN KEY constraint failed: 1 more row(s) in child";
+                assert_error_contains(&directory.run(node.port, args), message);
+            }
+        }
+        let harmless = Directory::new(&[("1.sql", &rebuild), ("2.sql", "INSERT INTO child VALUES('new', 1, 2)")]);
+        assert_eq!(
+            summarize(&harmless.run(node.port, &["--dry-run"])),
+            ["tested 1", "tested 2"]
+        );
+        assert_eq!(summarize(&harmless.run(node.port, &[])), ["applied 1", "applied 2"]);
+    }
+}
+
+#[test]
 fn a_dry_run_skips_only_the_table_whose_module_is_missing() {
     let node = Node::start();
     let dump = node.write_file(
