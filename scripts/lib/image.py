@@ -24,7 +24,7 @@ from urllib.parse import quote
 from harness.cluster import ROOT, check, output
 
 # The server's runtime dependencies, and a shell for the entry point and for debugging.
-PACKAGES = ("libc6", "libgcc-s1", "ca-certificates", "busybox")
+PACKAGES = ("libc6", "libgcc-s1", "ca-certificates", "tzdata", "busybox")
 LIBRARIES = (
     "ld-linux-x86-64.so.2",
     "ld-linux-aarch64.so.1",
@@ -153,8 +153,23 @@ def add_debian_notices(layer, root, packages):
     layer.add("share/doc/SOURCES", sources.encode())
 
 
+def add_time_zones(layer: Layer, usr: pathlib.Path) -> None:
+    """Adds the zone files, without their variants for leap seconds and without the link to /etc/localtime."""
+    layer.add_directory("share/zoneinfo")
+    for path in sorted((usr / "share/zoneinfo").rglob("*")):
+        name = path.relative_to(usr)
+        if name.parts[2] in ("posix", "right", "localtime"):
+            continue
+        if path.is_symlink():
+            layer.add_link(str(name), str(path.readlink()))
+        elif path.is_dir():
+            layer.add_directory(str(name))
+        else:
+            layer.add(str(name), path.read_bytes())
+
+
 def system_layer(release, root, packages):
-    """Builds the layer with libraries, CA certificates, a shell, their notices and /etc."""
+    """Builds the layer with libraries, CA certificates, time zones, a shell, their notices and /etc."""
     layer = Layer(release.seconds)
     for directory in ("bin", "etc", "etc/ssl", "etc/ssl/certs", "lib", "lib64", "proc", "sys", "dev", "root"):
         layer.add_directory(directory)
@@ -175,6 +190,7 @@ def system_layer(release, root, packages):
     for name, text in ETC.items():
         layer.add(f"etc/{name}", text.encode())
     add_debian_notices(layer, root, packages)
+    add_time_zones(layer, root / "usr")
     return layer.finish()
 
 

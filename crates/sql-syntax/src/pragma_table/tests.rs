@@ -67,11 +67,7 @@ fn describe(class: PragmaClass) -> (String, &'static str) {
     let disallowed = "Setting it fails";
     let (in_session, without_session) = match class {
         PragmaClass::Report => ("Works", same),
-        PragmaClass::Check => (
-            "Works, except in a write request or a transaction that can write. `integrity_check` and `quick_check` do \
-             not test `CHECK` constraints",
-            same,
-        ),
+        PragmaClass::Check => ("Works, except in a write request or a transaction that can write", same),
         PragmaClass::Status => ("Describes the node that runs the statement", same),
         PragmaClass::Stored | PragmaClass::IncrementalVacuum => ("Works, and is replicated", same),
         PragmaClass::Setting => ("Lasts until you change it", "Lasts until the end of the request"),
