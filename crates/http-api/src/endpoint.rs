@@ -11,6 +11,8 @@ pub(crate) mod cluster;
 pub(crate) mod console;
 pub mod debug;
 pub(crate) mod dry_run;
+pub(crate) mod lone_pragmas;
+pub(crate) mod queued;
 pub(crate) mod recovery;
 pub(crate) mod settings;
 pub(crate) mod sql;

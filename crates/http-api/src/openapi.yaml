@@ -1658,16 +1658,16 @@ components:
     transaction: { name: transaction, in: query, allowEmptyValue: true, description: Run the statements in one transaction. Enabled when present., schema: { type: boolean } }
     associative: { name: associative, in: query, allowEmptyValue: true, description: Return rows as objects. Enabled when present., schema: { type: boolean } }
     blob_array: { name: blob_array, in: query, allowEmptyValue: true, description: Return BLOBs as arrays of bytes instead of Base64. Enabled when present., schema: { type: boolean } }
-    dry_run: { name: dry_run, in: query, allowEmptyValue: true, description: Execute the statements in a private copy of the database and discard the changes. Enabled when present., schema: { type: boolean } }
-    stored_dates: { name: stored_dates, in: query, allowEmptyValue: true, description: Return dates as they are stored instead of converting them to RFC 3339. Enabled when present., schema: { type: boolean } }
-    stored_values: { name: stored_values, in: query, allowEmptyValue: true, description: Return every value as it is stored and ignore the declared type of its column. Enabled when present., schema: { type: boolean } }
-    lossy_text: { name: lossy_text, in: query, allowEmptyValue: true, description: "With stored_values, replace invalid UTF-8 in text with U+FFFD instead of failing the statement. Enabled when present.", schema: { type: boolean } }
-    plain_rows: { name: plain_rows, in: query, allowEmptyValue: true, description: Return each row as a plain JSON array with exact values. Enabled when present., schema: { type: boolean } }
-    sqlite_code: { name: sqlite_code, in: query, allowEmptyValue: true, description: Add the name of SQLite's extended result code to each SQL error. Enabled when present., schema: { type: boolean } }
+    dry_run: { name: dry_run, in: query, allowEmptyValue: true, description: Execute the statements in a private copy of the database and discard the changes. Enabled when present and not false., schema: { type: boolean } }
+    stored_dates: { name: stored_dates, in: query, allowEmptyValue: true, description: Return dates as they are stored instead of converting them to RFC 3339. Enabled when present and not false., schema: { type: boolean } }
+    stored_values: { name: stored_values, in: query, allowEmptyValue: true, description: Return every value as it is stored and ignore the declared type of its column. Enabled when present and not false., schema: { type: boolean } }
+    lossy_text: { name: lossy_text, in: query, allowEmptyValue: true, description: "With stored_values, replace invalid UTF-8 in text with U+FFFD instead of failing the statement. Enabled when present and not false.", schema: { type: boolean } }
+    plain_rows: { name: plain_rows, in: query, allowEmptyValue: true, description: Return each row as a plain JSON array with exact values. Enabled when present and not false., schema: { type: boolean } }
+    sqlite_code: { name: sqlite_code, in: query, allowEmptyValue: true, description: Add the name of SQLite's extended result code to each SQL error. Enabled when present and not false., schema: { type: boolean } }
     qualify_columns: { name: qualify_columns, in: query, allowEmptyValue: true, description: Prefix column names with their table name. Enabled when present., schema: { type: boolean } }
-    skip_statistics: { name: skip_statistics, in: query, allowEmptyValue: true, description: Omit the reads from the statement statistics. Enabled when present., schema: { type: boolean } }
+    skip_statistics: { name: skip_statistics, in: query, allowEmptyValue: true, description: Omit the reads from the statement statistics. Enabled when present and not false., schema: { type: boolean } }
     raft_index: { name: raft_index, in: query, allowEmptyValue: true, description: Include the log index of the request in the response. Enabled when present., schema: { type: boolean } }
-    visible_index: { name: visible_index, in: query, allowEmptyValue: true, description: Run all statements on one snapshot and return its log index as raft_index. Enabled when present., schema: { type: boolean } }
+    visible_index: { name: visible_index, in: query, allowEmptyValue: true, description: Run all statements on one snapshot and return its log index as raft_index. Enabled when present and not false., schema: { type: boolean } }
     redirect: { name: redirect, in: query, allowEmptyValue: true, description: Redirect to the leader instead of forwarding the request. Enabled when present., schema: { type: boolean } }
     queue: { name: queue, in: query, allowEmptyValue: true, description: Queue the write and respond before it is durable. Enabled when present., schema: { type: boolean } }
     wait: { name: wait, in: query, allowEmptyValue: true, description: Respond only after the operation has completed. Enabled when present., schema: { type: boolean } }

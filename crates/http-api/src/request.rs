@@ -284,6 +284,25 @@ pub enum ParamError {
     Level(String),
 }
 
+/// The boolean parameters that rqlite does not have.
+const OWN_SWITCHES: [&str; 15] = [
+    "atomic",
+    "dry_run",
+    "force",
+    "lossy_text",
+    "new_ids",
+    "plain_rows",
+    "progress",
+    "skip_conflicts",
+    "skip_statistics",
+    "sqlite_code",
+    "stored_dates",
+    "stored_values",
+    "synced_once",
+    "verbose",
+    "visible_index",
+];
+
 /// A parsed query string. Parameters are validated in the same order as in rqlite.
 #[derive(Clone, Debug, Default)]
 pub struct Params {
@@ -315,10 +334,11 @@ impl Params {
         Self { default_level, ..self }
     }
 
-    /// Checks whether a parameter is present, regardless of its value. For example, `pretty=false` also enables
-    /// `pretty`.
+    /// Returns whether a switch is on. As in rqlite, `pretty=false` also enables `pretty`, but [`OWN_SWITCHES`] follow
+    /// their value.
     pub fn has_flag(&self, name: &str) -> bool {
-        self.bytes(name).is_some()
+        self.text(name)
+            .is_some_and(|text| !OWN_SWITCHES.contains(&name) || parse_bool(&text) == Some(true))
     }
 
     /// Returns the names of all parameters, including repetitions.
@@ -467,8 +487,10 @@ impl Params {
         if self.text("min_index").is_some_and(|text| text.parse::<u64>().is_err()) {
             return Err(ParamError::Integer("min_index"));
         }
-        if self.text("atomic").is_some_and(|text| parse_bool(&text).is_none()) {
-            return Err(ParamError::Boolean("atomic"));
+        for name in OWN_SWITCHES {
+            if self.text(name).is_some_and(|text| parse_bool(&text).is_none()) {
+                return Err(ParamError::Boolean(name));
+            }
         }
         if let Some(name) = self.text("level")
             && !name.is_empty()

@@ -11,7 +11,7 @@ use hyper::{Method, StatusCode};
 use service::session::SessionState;
 use service::{Error, FailureKind, SqlRequest};
 
-use crate::endpoint::{HandlerResult, READYZ_PATH, changes, cluster, sql, status, transaction};
+use crate::endpoint::{HandlerResult, READYZ_PATH, changes, cluster, queued, sql, status, transaction};
 use crate::request::{ApiRequest, ChunkReader};
 use crate::response::{self, ApiResponse};
 use crate::{failure, libsql};
@@ -24,7 +24,7 @@ pub async fn handle(request: &mut ApiRequest, route_path: &str) -> HandlerResult
     match route_path {
         "/status" => status::handle_status(request, None).await,
         READYZ_PATH => cluster::handle_readyz(request, None).await,
-        "/db/execute" if is_queued_write(request) => sql::execute_queued(request, None).await,
+        "/db/execute" if is_queued_write(request) => queued::execute(request, None).await,
         "/db/execute" | "/db/query" if is_in_session(request) => {
             let sql = sql::parse_read_request(request).await?;
             reject_in_session(request, &sql)

@@ -136,6 +136,15 @@ impl SqlError {
         }
         self
     }
+
+    /// Returns the error for another statement of the transaction that this error has rolled back.
+    #[must_use]
+    pub fn for_rolled_back_statement(&self) -> Self {
+        const CAUSE_BYTES_MAX: usize = 200;
+        let mut error = self.clone().truncated(CAUSE_BYTES_MAX);
+        error.message += "; another statement has this error, so this statement had no effect";
+        error
+    }
 }
 
 impl fmt::Display for SqlError {

@@ -148,7 +148,8 @@ pub enum RowidState {
     Known = 0,
     /// The running transaction has inserted a hidden rowid. Results withhold it, but SQL can read it.
     Withheld = 1,
-    /// An earlier transaction has withheld the rowid. Results withhold it, and `last_insert_rowid()` fails.
+    /// An earlier transaction has withheld the rowid, or the request has no session. Results withhold it, and
+    /// `last_insert_rowid()` fails.
     Unknown = 2,
 }
 
@@ -171,6 +172,18 @@ pub struct SessionContext {
 }
 
 impl SessionContext {
+    /// Returns the context of a request that has no session, and must not see the counters of other clients.
+    pub fn for_single_request() -> Self {
+        Self {
+            counters: SessionCounters {
+                rowid_state: RowidState::Unknown.into(),
+                ..SessionCounters::default()
+            },
+            is_last_request: true,
+            ..Self::default()
+        }
+    }
+
     /// Returns whether the session has turned a setting on or off, or `None` if the cluster's default applies. `bit` is
     /// the setting's bit mask in `overridden_settings`.
     pub fn setting(&self, bit: u32) -> Option<bool> {
@@ -474,6 +487,15 @@ pub enum ReplyOutcome {
 }
 
 impl WriteReply {
+    /// Corrects the results of a [single request](SessionContext::for_single_request), which has no rowid to withhold.
+    pub fn clear_withheld_rowids(&mut self) {
+        for result in &mut self.outcomes {
+            if let Some(OutcomeKind::Changes(changes)) = &mut result.kind {
+                changes.is_rowid_withheld = false;
+            }
+        }
+    }
+
     /// Creates the reply for a request that failed as a whole.
     pub fn failed(message: impl Into<String>, code: impl Into<String>) -> Self {
         Self {

@@ -1,7 +1,7 @@
 //! Dry runs, which return the results of a write request without changing the database.
 
 use auth::Permission;
-use protocol::request::{RequestKind, WriteReply};
+use protocol::request::{RequestKind, SessionContext, WriteReply};
 use store::Node;
 use store::member::Leadership;
 
@@ -27,10 +27,16 @@ pub async fn dry_run(node: &Node, caller: &Caller, kind: RequestKind, sql: SqlRe
         node.writer().check_not_restoring()?;
     }
     let execution_time_max = sql.execution_time_max(node);
-    let is_atomic = sql.is_atomic_write();
-    let request = node.writer().stamp(sql.statements, kind, is_atomic);
-    Ok(node
-        .transactions()
+    let mut sql = SqlRequest {
+        key: None,
+        session: Some(SessionContext::for_single_request()),
+        ..sql
+    };
+    let request = sql.take_write(node, kind);
+    let transactions = node.transactions();
+    let mut reply = transactions
         .dry_run(request, caller.to_author(), caller.timeout, execution_time_max)
-        .await?)
+        .await?;
+    reply.clear_withheld_rowids();
+    Ok(reply)
 }

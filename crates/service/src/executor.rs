@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use auth::{AccessControl, Permission};
 use metrics::{Histogram, Registry};
-use protocol::request::{RequestKind, Statement, WriteReply, WriteRequest};
+use protocol::request::{RequestKind, Statement, WriteReply};
 use sqlite::QueryOptions;
 use store::Node;
 use store::error::DiscardedWrite;
@@ -61,15 +61,7 @@ impl SqlExecutor {
             client: caller.client,
             ignores_pause: false,
         };
-        let is_atomic = sql.is_atomic_write();
-        let write = WriteRequest {
-            key: sql.key.take(),
-            session: sql.session,
-            ..self
-                .node
-                .writer()
-                .stamp(mem::take(&mut sql.statements), kind, is_atomic)
-        };
+        let write = sql.take_write(&self.node, kind);
         let mut writing = self
             .node
             .writer()

@@ -15,6 +15,7 @@
 //! * A batch is retried only after a temporary failure. A permanent failure drops the batch, so that it does not block
 //!   later batches.
 
+use std::collections::BTreeMap;
 use std::mem;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -22,7 +23,7 @@ use std::time::Duration;
 use auth::CallerIdentity;
 use common::Backoff;
 use protocol::error::SQLITE_CORRUPT;
-use protocol::request::{IdempotencyKey, OutcomeKind, ReplyOutcome, Statement, WriteReply};
+use protocol::request::{IdempotencyKey, ReplyOutcome, SessionContext, Statement, WriteReply};
 use store::error::WriteOutcome;
 use store::problems::{Finding, ProblemKind, Watchdog};
 use store::supervisor::stop_on_panic;
@@ -76,10 +77,11 @@ async fn run(service: Weak<ServiceInner>, mut batches: BatchReceiver, watchdog: 
     }
 }
 
-/// Who has queued a batch, and when.
+/// Who has queued a batch, when, and how.
 struct BatchOrigin {
     identity: CallerIdentity,
     queued_at: Instant,
+    is_atomic: bool,
 }
 
 /// Proposes a batch, and sends the result to the clients that are waiting for it.
@@ -89,6 +91,7 @@ async fn flush_batch(service: &Service, batch: Batch) {
     let origin = BatchOrigin {
         identity: batch.identity,
         queued_at: batch.queued_at.unwrap_or_else(Instant::now),
+        is_atomic: batch.is_atomic || queue.options.transaction,
     };
     match propose_batch(service, batch.statements, &origin).await {
         // The leader has discarded the whole batch, possibly because of a single request. Propose each request
@@ -100,14 +103,16 @@ async fn flush_batch(service: &Service, batch: Batch) {
                 let attempt = propose_batch(service, own, &origin).await;
                 let result = retry_while_discarded(service, attempt, &origin).await;
                 record_batch_result(service, &result, std::slice::from_ref(&request));
-                queue.finish(request, &result);
+                queue.finish(request, 0, &result);
             }
         }
         attempt => {
             let result = retry_while_discarded(service, attempt, &origin).await;
             record_batch_result(service, &result, &batch.requests);
+            let mut position = 0;
             for request in batch.requests {
-                queue.finish(request, &result);
+                let end = position + request.statement_count;
+                queue.finish(request, mem::replace(&mut position, end), &result);
             }
         }
     }
@@ -198,7 +203,8 @@ async fn propose_batch(
     };
     let sql = SqlRequest {
         statements,
-        atomic: service.queue().options.transaction,
+        atomic: origin.is_atomic,
+        session: Some(SessionContext::for_single_request()),
         client_id: caller.client_id(),
         ..SqlRequest::default()
     };
@@ -212,7 +218,7 @@ async fn propose_batch(
             execute.0.key = Some(service.0.queue_keys.next_key(service.node()).0);
         }
         let error = match service.run(&caller, &mut execute).await {
-            Ok(served) => return Ok(reply_to_batch_result(served.response)),
+            Ok(served) => return Ok(reply_to_batch_result(served.response, origin)),
             Err(error) => error,
         };
         if error.is_discarded_write() || error.kind() == FailureKind::TooLarge {
@@ -220,7 +226,7 @@ async fn propose_batch(
             // The statements may be proposed again with a new key, so an earlier attempt must never take effect.
             if let Some(key) = sql.key.take()
                 && earlier.lost().is_some()
-                && let Some(result) = resolve_batch(service, &caller, key).await
+                && let Some(result) = resolve_batch(service, &caller, key, origin).await
             {
                 return Ok(result);
             }
@@ -237,10 +243,15 @@ async fn propose_batch(
 }
 
 /// Returns the result of the batch with `key`, or `None` if the batch had no effect and never will.
-async fn resolve_batch(service: &Service, caller: &Caller, key: IdempotencyKey) -> Option<QueueResult> {
+async fn resolve_batch(
+    service: &Service,
+    caller: &Caller,
+    key: IdempotencyKey,
+    origin: &BatchOrigin,
+) -> Option<QueueResult> {
     loop {
         match service.resolve_write(caller, key.clone()).await {
-            Ok(Outcome::Executed(reply)) => return Some(reply_to_batch_result(reply)),
+            Ok(Outcome::Executed(reply)) => return Some(reply_to_batch_result(reply, origin)),
             Ok(Outcome::NoEffect) => return None,
             Err(error) if error.outcome() != WriteOutcome::Rejected => log_retry(&error),
             Ok(Outcome::Undeterminable(_)) | Err(_) => {
@@ -273,19 +284,23 @@ fn to_failed_result(error: &Error) -> QueueResult {
 }
 
 /// Converts a batch's reply to its overall result.
-fn reply_to_batch_result(reply: WriteReply) -> QueueResult {
+fn reply_to_batch_result(reply: WriteReply, origin: &BatchOrigin) -> QueueResult {
     // A batch is not sent again after an abort entry, so a used key means that the batch was executed.
     if matches!(reply.outcome(), ReplyOutcome::Summarized | ReplyOutcome::Evicted) {
         return QueueResult::Applied(reply.index);
     }
     let Some(failure) = reply.error else {
-        let is_failed = |kind: &&OutcomeKind| matches!(kind, OutcomeKind::Error(_));
-        let kinds = reply.outcomes.iter().filter_map(|outcome| outcome.kind.as_ref());
-        let failed = kinds.filter(is_failed).count();
-        if failed > 0 {
-            debug!(failed, index = reply.index, "queued statements failed");
+        let results = reply.outcomes.iter().enumerate();
+        let errors = BTreeMap::from_iter(results.filter_map(|(at, result)| Some((at, result.error()?.clone()))));
+        if errors.is_empty() {
+            return QueueResult::Applied(reply.index);
         }
-        return QueueResult::Applied(reply.index);
+        debug!(failed = errors.len(), index = reply.index, "queued statements failed");
+        return QueueResult::StatementsFailed {
+            index: reply.index,
+            errors,
+            is_rolled_back: origin.is_atomic,
+        };
     };
     QueueResult::Failed {
         message: failure.message,

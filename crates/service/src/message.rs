@@ -6,12 +6,13 @@ mod consistency;
 pub(crate) mod transaction;
 pub mod write_pause;
 
+use std::mem;
 use std::time::Duration;
 
 use auth::Credentials;
 use protocol::entry::{self, AbortTransaction, LoadChunk, LoadFormat, SettingsChange, UndoRecord};
 use protocol::history::RestoreRecord;
-use protocol::request::{IdempotencyKey, SessionContext, Statement};
+use protocol::request::{IdempotencyKey, RequestKind, SessionContext, Statement, WriteRequest};
 use sql_syntax::StatementKind;
 use store::Node;
 use store::node::load::LoadRequest;
@@ -19,6 +20,8 @@ use store::node::load::LoadRequest;
 pub use self::consistency::ReadConsistency;
 use self::transaction::{BeginTransaction, EndTransaction, TransactionStatements};
 use self::write_pause::{PauseStepRequest, WriteModeRequest};
+use crate::read::run_cpu_bound;
+use crate::sql::count_sql_bytes;
 
 /// An operation as it is forwarded to the leader.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -161,8 +164,8 @@ pub struct SqlRequest {
     /// Whether to report each statement's execution time.
     #[prost(bool, tag = "7")]
     pub timings: bool,
-    /// The settings and counters, such as `last_insert_rowid()`, of the client's session. If absent, the statements use
-    /// the cluster-wide settings and counters.
+    /// The settings and counters, such as `last_insert_rowid()`, of the client's session. A client without one gets
+    /// [`SessionContext::for_single_request`].
     #[prost(message, optional, tag = "12")]
     pub session: Option<SessionContext>,
     /// Identifies the client, so that the leader can serve clients round-robin. Set by the service.
@@ -177,12 +180,30 @@ impl SqlRequest {
         node.writer().execution_time_max(&self.statements, requested)
     }
 
+    /// Moves the statements, the key and the session into a write that is stamped by `node`.
+    pub(crate) fn take_write(&mut self, node: &Node, kind: RequestKind) -> WriteRequest {
+        let is_atomic = self.is_atomic_write();
+        let mut statements = mem::take(&mut self.statements);
+        // The empty result of a trailing comment would replace the result of the last statement.
+        run_cpu_bound(count_sql_bytes(&statements), || {
+            for statement in &mut statements {
+                let end = sql_syntax::trim_after_last_statement(&statement.sql).len();
+                statement.sql.truncate(end);
+            }
+        });
+        WriteRequest {
+            key: self.key.take(),
+            session: self.session,
+            ..node.writer().stamp(statements, kind, is_atomic)
+        }
+    }
+
     /// Returns whether the request must run in a transaction if it is a write.
     ///
     /// A single statement needs one only if it changes rows, so that `OR FAIL` and `RAISE(FAIL)` keep none of them. Any
     /// other single statement runs in autocommit mode, because e.g. `PRAGMA foreign_keys` has no effect in a
     /// transaction.
-    pub(crate) fn is_atomic_write(&self) -> bool {
+    pub fn is_atomic_write(&self) -> bool {
         match self.statements.as_slice() {
             [only] if self.atomic => matches!(
                 sql_syntax::classify(&only.sql),

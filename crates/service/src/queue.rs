@@ -14,11 +14,12 @@
 //! Invariants:
 //!
 //! * Sequence numbers match the order in which requests are queued and applied.
-//! * The requests of a batch do not share TEMP tables or settings; see [`Statement::begins_queued_request`].
+//! * The requests of a batch do not share TEMP tables, counters or settings; see [`Statement::begins_queued_request`].
 //! * A request is reported as applied only if no request that was ahead of it in the queue has been dropped.
 //! * Memory for a request is reserved before the request is queued, and released when its batch finishes (invariant
 //!   D12).
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, SystemTime};
@@ -27,6 +28,7 @@ use auth::CallerIdentity;
 use memory::Reservation;
 use metrics::{Counter, Registry, Scrape};
 use parking_lot::Mutex;
+use protocol::error::SqlError;
 use protocol::request::Statement;
 use sql_syntax::{begins_with, contains_word};
 use tokio::sync::{Notify, mpsc, oneshot};
@@ -130,14 +132,17 @@ impl WriteQueue {
     }
 
     /// Waits until the queue has a free slot, and then queues `statements` on behalf of `identity`. `memory` is the
-    /// memory that was reserved for the statements from [`memory::Share::QueuedWrites`]. Returns `None` if the queue
-    /// is closed or the flusher has stopped.
+    /// memory that was reserved for the statements from [`memory::Share::QueuedWrites`]. If `is_atomic`, they run in
+    /// one transaction. Returns `None` if the queue is closed or the flusher has stopped.
     pub async fn push(
         &self,
         identity: CallerIdentity,
         mut statements: Vec<Statement>,
+        is_atomic: bool,
         memory: Reservation,
     ) -> Option<QueuedWrite> {
+        // An empty string has no result, so the results could not be assigned to their requests.
+        statements.retain(|statement| !statement.sql.is_empty());
         if let Some(first) = statements.first_mut() {
             first.begins_queued_request = true;
         }
@@ -157,6 +162,7 @@ impl WriteQueue {
             state.last_sequence += 1;
             slot.send(QueuedRequest {
                 identity,
+                is_atomic: is_atomic && statements.len() > 1,
                 statements,
                 sequence: state.last_sequence,
                 dropped_at_arrival,
@@ -202,7 +208,9 @@ impl WriteQueue {
     /// Counts the result of one proposed batch.
     pub(crate) fn count_batch(&self, result: &QueueResult) {
         match result {
-            QueueResult::Applied(_) | QueueResult::EarlierWriteDropped { .. } => self.applied_batches.inc(),
+            QueueResult::Applied(_)
+            | QueueResult::StatementsFailed { .. }
+            | QueueResult::EarlierWriteDropped { .. } => self.applied_batches.inc(),
             QueueResult::Failed { .. } => self.failed_batches.inc(),
         };
     }
@@ -239,9 +247,9 @@ impl WriteQueue {
         self.state.lock().unfinished_count
     }
 
-    /// Records the `result` of the proposal that contained `request`, and sends the request's own result to its client.
-    /// Must be called in the order of the sequence numbers.
-    pub(crate) fn finish(&self, request: BatchedRequest, result: &QueueResult) {
+    /// Records the `result` of the proposal in which the statements of `request` began at `position`, and sends the
+    /// request's own result to its client. Must be called in the order of the sequence numbers.
+    pub(crate) fn finish(&self, request: BatchedRequest, position: usize, result: &QueueResult) {
         let mut state = self.state.lock();
         state.unfinished_count -= u64::from(request.statement_count > 0);
         let result = match *result {
@@ -251,6 +259,26 @@ impl WriteQueue {
                 result.clone()
             }
             QueueResult::Applied(index) => state.result_after_earlier_writes(&request, index),
+            QueueResult::StatementsFailed {
+                index,
+                ref errors,
+                is_rolled_back,
+            } => {
+                let own = errors.range(position..position + request.statement_count);
+                let mut own = BTreeMap::from_iter(own.map(|(at, error)| (at - position, error.clone())));
+                if is_rolled_back && own.is_empty() && request.statement_count > 0 {
+                    own.extend(errors.values().map(|cause| (0, cause.for_rolled_back_statement())));
+                }
+                if own.is_empty() {
+                    state.result_after_earlier_writes(&request, index)
+                } else {
+                    QueueResult::StatementsFailed {
+                        index,
+                        errors: own,
+                        is_rolled_back,
+                    }
+                }
+            }
             // A request without statements cannot fail itself.
             QueueResult::Failed { .. } | QueueResult::EarlierWriteDropped { .. } => {
                 state.result_after_earlier_writes(&request, 0)
@@ -301,6 +329,15 @@ pub struct QueuedWrite {
 pub enum QueueResult {
     /// The batch was applied at this log index; 0 if there was nothing to apply.
     Applied(u64),
+    /// The statements were executed, but some have failed.
+    StatementsFailed {
+        /// The log index, as in [`Self::Applied`].
+        index: u64,
+        /// The errors by the position of their statement.
+        errors: BTreeMap<usize, SqlError>,
+        /// Whether the other statements had no effect either.
+        is_rolled_back: bool,
+    },
     /// The request was applied, but a write that was in the queue when the request arrived was dropped.
     EarlierWriteDropped {
         /// The sequence number of the last such write.
@@ -323,6 +360,8 @@ struct QueuedRequest {
     /// The caller's identity, which the leader verifies.
     identity: CallerIdentity,
     statements: Vec<Statement>,
+    /// Whether the statements need a transaction around them.
+    is_atomic: bool,
     sequence: u64,
     /// [`WriteQueue::dropped_count`] when the request arrived.
     dropped_at_arrival: u64,
@@ -333,15 +372,16 @@ struct QueuedRequest {
 }
 
 impl QueuedRequest {
-    /// Returns whether the request must not be batched with others. This is the case if the request is larger than
-    /// [`BATCHABLE_REQUEST_BYTES_MAX`]. It is also the case if the request may set a PRAGMA, because the PRAGMA would
-    /// affect all later statements in the same log entry. Some PRAGMAs cannot be reverted inside a transaction, and
-    /// some take effect even under EXPLAIN.
+    /// Returns whether the request must not be batched with others. This is the case if the request is atomic, or
+    /// larger than [`BATCHABLE_REQUEST_BYTES_MAX`]. It is also the case if the request may set a PRAGMA, because the
+    /// PRAGMA would affect all later statements in the same log entry. Some PRAGMAs cannot be reverted inside a
+    /// transaction, and some take effect even under EXPLAIN.
     fn needs_own_entry(&self) -> bool {
         let may_set_pragma = |text: &str| {
             begins_with(text, &["PRAGMA", "EXPLAIN"]) || text.contains(';') && contains_word(text, "PRAGMA")
         };
-        self.bytes > BATCHABLE_REQUEST_BYTES_MAX
+        self.is_atomic
+            || self.bytes > BATCHABLE_REQUEST_BYTES_MAX
             || self.statements.iter().any(|statement| may_set_pragma(&statement.sql))
     }
 }
@@ -406,6 +446,8 @@ pub(crate) struct Batch {
     /// When the first request was queued.
     pub queued_at: Option<Instant>,
     pub statements: Vec<Statement>,
+    /// Whether the batch consists of one atomic request.
+    pub is_atomic: bool,
     bytes: usize,
     /// Whether the batch contains a request that needs its own log entry.
     needs_own_entry: bool,
@@ -430,6 +472,7 @@ impl Batch {
 
     fn add(&mut self, item: QueuedRequest) {
         self.needs_own_entry = item.needs_own_entry();
+        self.is_atomic = item.is_atomic;
         self.identity = item.identity;
         self.queued_at.get_or_insert(item.queued_at);
         self.bytes += item.bytes;

@@ -49,7 +49,7 @@ use crate::read::{self, ResultEncoder, run_cpu_bound};
 use crate::service::Service;
 use crate::session::pragmas::PragmaAdapter;
 use crate::session::retry::LatestTransaction;
-use crate::sql::{check_pragmas, make_rejected_reply};
+use crate::sql::{check_pragmas, count_sql_bytes, make_rejected_reply};
 use crate::transaction::{
     BeginTransaction, StatementsResponse, TransactionMode, TransactionStatements, TransactionToken,
 };
@@ -343,14 +343,24 @@ impl<'r> Session<'r> {
         mut sql: SqlRequest,
         encoder: impl Fn() -> E,
     ) -> Result<Served<SqlResponse>, Error> {
-        sql.session = self.state.context.map(|context| SessionContext {
-            is_last_request: self.is_last_request,
-            ..context
+        sql.session = Some(match self.state.context {
+            Some(context) => SessionContext {
+                is_last_request: self.is_last_request,
+                ..context
+            },
+            None => {
+                check_pragmas(&sql.statements)?;
+                SessionContext::for_single_request()
+            }
         });
-        match &mut self.keyed {
-            Some(keyed) => Box::pin(keyed.run_statements(self.service, self.caller, kind, sql, encoder)).await,
-            None => self.service.run_statements(self.caller, kind, sql, encoder).await,
+        let mut served = match &mut self.keyed {
+            Some(keyed) => Box::pin(keyed.run_statements(self.service, self.caller, kind, sql, encoder)).await?,
+            None => self.service.run_statements(self.caller, kind, sql, encoder).await?,
+        };
+        if let (None, SqlResponse::Reply(reply)) = (self.state.context, &mut served.response) {
+            reply.clear_withheld_rowids();
         }
+        Ok(served)
     }
 
     /// Adapts the PRAGMAs in `statements`, and returns the result of [`Self::find_session_changes`].
@@ -373,7 +383,6 @@ impl<'r> Session<'r> {
     /// Finds the statements that will change the session if they succeed. Fails if the session
     /// cannot run one of the statements.
     fn find_session_changes(&self, statements: &[Statement]) -> Result<SessionChanges, SqlError> {
-        let bytes: usize = statements.iter().map(|statement| statement.sql.len()).sum();
         let mut kinds = statements.iter().enumerate().flat_map(|(position, statement)| {
             sql_syntax::split_statements(&statement.sql).map(move |text| (position, sql_syntax::classify(text)))
         });
@@ -401,7 +410,7 @@ impl<'r> Session<'r> {
             }
             Ok(())
         };
-        run_cpu_bound(bytes as u64, || kinds.try_for_each(check))?;
+        run_cpu_bound(count_sql_bytes(statements), || kinds.try_for_each(check))?;
         Ok(changes)
     }
 

@@ -28,7 +28,7 @@ use crate::operation::{Operation, Policy, Resend, Response, RunsOn};
 use crate::outcome::Outcome;
 use crate::peers::Payload;
 use crate::read::query::{ExecutionPath, now};
-use crate::read::{self, ResultEncoder};
+use crate::read::{self, ResultEncoder, run_cpu_bound};
 use crate::service::Service;
 
 #[cfg(test)]
@@ -396,15 +396,20 @@ const READ_ONLY_PRAGMAS: [&str; 4] = ["journal_mode", "wal_autocheckpoint", "syn
 /// Name prefix of the PRAGMAs that rqlite does not let clients use at all.
 const FORBIDDEN_PRAGMA_PREFIX: &str = "wal_checkpoint";
 
-/// Rejects a request if any of its SQL strings begins with a disallowed PRAGMA.
-///
-/// This checks only the first statement of each string, ignoring any comments and semicolons before it. SQLite's
-/// authorizer rejects the same PRAGMAs in later statements when they are prepared.
+/// Rejects a request that contains a disallowed PRAGMA.
 pub fn check_pragmas(statements: &[Statement]) -> Result<(), Error> {
-    if statements.iter().any(|statement| is_blocked_pragma(&statement.sql)) {
+    let mut texts = statements
+        .iter()
+        .flat_map(|statement| sql_syntax::split_statements(&statement.sql));
+    if run_cpu_bound(count_sql_bytes(statements), || texts.any(is_blocked_pragma)) {
         return Err(Error::new(FailureKind::Rejected, BLOCKED_PRAGMA_MESSAGE));
     }
     Ok(())
+}
+
+/// Returns the total size of the SQL text, without parameters.
+pub(crate) fn count_sql_bytes(statements: &[Statement]) -> u64 {
+    statements.iter().map(|statement| statement.sql.len() as u64).sum()
 }
 
 /// Like [`check_pragmas`], but accepts the request of a session, which has already adapted or rejected its PRAGMAs.
@@ -427,7 +432,10 @@ pub fn check_no_row_conditions(statements: &[Statement], reason: &str) -> Result
 }
 
 fn is_blocked_pragma(sql: &str) -> bool {
-    sql_syntax::Pragma::parse(sql).is_some_and(|pragma| {
+    // A PRAGMA can take effect even under EXPLAIN.
+    let mut words = sql_syntax::tokenize(sql);
+    let _ = words.accept_keyword("EXPLAIN") && words.accept_keyword("QUERY") && words.accept_keyword("PLAN");
+    sql_syntax::Pragma::parse(words.rest()).is_some_and(|pragma| {
         pragma.name.starts_with(FORBIDDEN_PRAGMA_PREFIX)
             || pragma.value.is_some() && READ_ONLY_PRAGMAS.contains(&pragma.name.as_str())
     })

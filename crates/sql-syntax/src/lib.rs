@@ -19,7 +19,7 @@ pub use crate::abbreviate::abbreviate;
 pub use crate::classify::{BeginMode, Control, Pragma, Setting, StatementKind, TimeoutPragma, classify, parse_bool};
 pub use crate::normalize::{TRUNCATION_MARK, normalize};
 pub use crate::pragma_table::{NO_OP_SQL, PRAGMAS, PragmaClass, SessionAction, is_off};
-pub use crate::split::{SplitState, is_complete, split_statements};
+pub use crate::split::{SplitState, is_complete, split_statements, trim_after_last_statement};
 pub use crate::token::{
     Token, TokenKind, Tokens, begins_with, contains_word, find_inserted_or_deleted_table, is_letter, is_one_of, lex,
     parameter_names, scan_token, tokenize, unescape_name, unquoted,

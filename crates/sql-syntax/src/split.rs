@@ -77,6 +77,18 @@ pub fn split_statements(sql: &str) -> impl Iterator<Item = &str> {
     })
 }
 
+/// Removes the comments and empty statements that follow the semicolon of the last statement.
+pub fn trim_after_last_statement(sql: &str) -> &str {
+    if sql.find(';').is_none_or(|first| first + 1 == sql.len()) {
+        return sql;
+    }
+    let tokens = lex(sql).filter(|token| !token.kind.is_blank());
+    let end = tokens.fold(None, |end, token| {
+        (token.text == ";").then(|| end.unwrap_or(token.end()))
+    });
+    &sql[..end.unwrap_or(sql.len())]
+}
+
 /// Returns whether `sql` ends between two statements, i.e. not inside a statement or a block comment.
 pub fn is_complete(sql: &str) -> bool {
     let end = lex(sql).fold(SplitState::Start, |state, token| match token.kind {

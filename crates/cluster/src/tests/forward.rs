@@ -172,9 +172,13 @@ async fn outcome_stays_unknown_when_retry_is_rejected() {
     let service = LossyPeers::open_service(&followers[0], Fault::RejectRetries);
     let reservation = memory::Share::QueuedWrites.reserve(100).unwrap();
     let insert = make_sql_request(INSERT_ROW).statements;
-    let queued = with_timeout(service.queue().push(CallerIdentity::TRUSTED, insert, reservation))
-        .await
-        .unwrap();
+    let queued = with_timeout(
+        service
+            .queue()
+            .push(CallerIdentity::TRUSTED, insert, false, reservation),
+    )
+    .await
+    .unwrap();
     let done = with_timeout(queued.done).await.unwrap();
     let is_unknown = matches!(&done, QueueResult::Failed { code, .. } if code == OUTCOME_UNKNOWN);
     assert!(is_unknown, "{done:?}");

@@ -10,9 +10,10 @@ use protocol::request::RequestKind;
 use service::session::SessionState;
 use service::{Service, dry_run};
 
-use crate::endpoint::HandlerResult;
-use crate::endpoint::sql::{RawStatements, WriteEffect, make_write_response, parse_write_request};
-use crate::endpoint::transaction;
+use crate::endpoint::sql::{
+    RawStatements, WriteEffect, make_write_response, measure_implicit_transaction, parse_write_request,
+};
+use crate::endpoint::{HandlerResult, lone_pragmas, transaction};
 use crate::failure;
 use crate::request::{ApiRequest, Params};
 use crate::response::ApiResponse;
@@ -47,6 +48,8 @@ pub async fn handle(request: &mut ApiRequest, service: &Service, route_path: &st
         RawStatements::Json(body)
     };
     let sql = parse_write_request(request, &source)?;
+    lone_pragmas::check_write(request, service.node(), &sql.statements)?;
+    let implicit_transaction = measure_implicit_transaction(request, &sql);
     let running = pin!(dry_run(service.node(), &request.caller, kind, sql));
     match request.watch_permission().guard(running).await.flatten() {
         Ok(reply) => Ok(make_write_response(
@@ -54,7 +57,7 @@ pub async fn handle(request: &mut ApiRequest, service: &Service, route_path: &st
             &reply,
             WriteEffect::DryRun,
             request.caller.started_at,
-            Vec::new(),
+            implicit_transaction,
         )),
         Err(error) => Err(failure::sql_error(request, &error).into()),
     }

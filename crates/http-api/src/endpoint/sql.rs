@@ -5,31 +5,27 @@
 //! request's headers determine the session's state, e.g. the interactive transaction that the statements run in.
 
 use std::borrow::Cow;
-use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use hyper::{Method, StatusCode};
-use memory::Share;
 use protocol::error::SqlError;
 use protocol::request::{RESULTS_EXCEED_MEMORY, ReplyOutcome, RequestFailure, RequestKind, Statement, WriteReply};
 use protocol::rows::{ResultEnd, RowSink};
-use service::queue::{BODY_BYTES_MAX, QueueResult, QueuedWrite};
 use service::read::run_cpu_bound;
 use service::session::{AttemptError, PlannedEntries, Session, SessionState, SqlResponse};
-use service::{Error, FailureKind, OUTCOME_UNKNOWN, Permission, Service, SqlRequest, SyntaxCheck};
-use sql_syntax::{Setting, StatementKind};
-use store::Node;
+use service::{Error, FailureKind, Permission, Service, SqlRequest, SyntaxCheck};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::PathMatch::Prefix;
 use crate::endpoint::RouteHandler::Open;
-use crate::endpoint::{ApiRoute, GET_POST, HandlerResult, POST, json_route, transaction, with_served_by};
+use crate::endpoint::{
+    ApiRoute, GET_POST, HandlerResult, POST, json_route, lone_pragmas, queued, transaction, with_served_by,
+};
 use crate::failure;
 use crate::json::reader::{self, ParseError};
 use crate::json::results::{ElementShape, JsonRowEncoder, ResponseStyle, ResponseTail, ResultsWriter};
 use crate::json::writer::{JsonWriter, Pretty};
-use crate::next_step::NextStep;
 use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request, to_nonzero_micros};
 use crate::response::{self, ApiResponse};
 
@@ -67,7 +63,7 @@ pub enum RawStatements {
 async fn handle_execute(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let state = transaction::parse_session(request)?;
     if request.params.has_flag("queue") && state == SessionState::default() {
-        return Box::pin(execute_queued(request, Some(service.node()))).await;
+        return Box::pin(queued::execute(request, Some(service.node()))).await;
     }
     let body = request.read_body().await?;
     let source = if request.is_plain_text() {
@@ -107,11 +103,15 @@ async fn run_in_session(
     if let Some(keyed) = &mut keyed {
         keyed.set_plan(PlannedEntries::for_whole_request(&state, &sql.statements));
     }
-    let warnings = if is_in_transaction || has_session {
-        Vec::new()
-    } else {
-        pragma_warnings(service.node(), &sql.statements)
-    };
+    let (mut warnings, mut implicit_transaction) = (Vec::new(), None);
+    match kind {
+        _ if is_in_transaction || has_session => {}
+        RequestKind::Query => warnings = lone_pragmas::list_warnings(service.node(), &sql.statements),
+        RequestKind::Execute | RequestKind::Request => {
+            lone_pragmas::check_write(request, service.node(), &sql.statements)?;
+            implicit_transaction = measure_implicit_transaction(request, &sql);
+        }
+    }
     let wants_visible_index =
         kind == RequestKind::Query && !is_in_transaction && request.params.has_flag("visible_index");
     if wants_visible_index {
@@ -151,7 +151,7 @@ async fn run_in_session(
                         Some(_) => WriteEffect::InOpenTransaction,
                         None => WriteEffect::Committed,
                     };
-                    make_write_response(style, &reply, effect, began, warnings.clone())
+                    make_write_response(style, &reply, effect, began, implicit_transaction)
                 }
                 SqlResponse::Rows(rows) => ApiResponse {
                     index: rows.index,
@@ -236,13 +236,20 @@ impl WriteEffect {
     }
 }
 
-/// Builds the response to a write.
+/// Returns the number of results of `sql` if it runs in a transaction that its client has not requested.
+pub fn measure_implicit_transaction(request: &ApiRequest, sql: &SqlRequest) -> Option<usize> {
+    let is_requested = request.params.has_flag("transaction") || request.params.has_flag("atomic");
+    let statements = sql.statements.iter().filter(|statement| !statement.sql.is_empty());
+    (sql.atomic && !is_requested).then(|| statements.count())
+}
+
+/// Builds the response to a write. `implicit_transaction` is the result of [`measure_implicit_transaction`].
 pub fn make_write_response(
     style: ResponseStyle,
     reply: &WriteReply,
     effect: WriteEffect,
     began: Instant,
-    warnings: Vec<Option<String>>,
+    implicit_transaction: Option<usize>,
 ) -> ApiResponse {
     if let Some(failure) = &reply.error {
         if reply.outcome() == ReplyOutcome::Summarized {
@@ -250,8 +257,12 @@ pub fn make_write_response(
         }
         return response::rejected_write_response(style, failure);
     }
-    let mut results = ResultsWriter::new(style, ElementShape::Mixed).with_warnings(warnings);
-    if run_cpu_bound(service::reply_bytes(reply) as u64, || results.write_reply(reply)).is_err() {
+    let mut results = ResultsWriter::new(style, ElementShape::Mixed);
+    let write = || match implicit_transaction {
+        Some(count) => results.write_rolled_back_reply(reply, count),
+        None => results.write_reply(reply),
+    };
+    if run_cpu_bound(service::reply_bytes(reply) as u64, write).is_err() {
         // The encoded results do not fit in memory. The write has already been executed, so respond without its results
         // instead of rejecting the request.
         return self::make_write_response(
@@ -259,7 +270,7 @@ pub fn make_write_response(
             &reply.without_results(RESULTS_EXCEED_MEMORY),
             effect,
             began,
-            Vec::new(),
+            None,
         );
     }
     let tail = ResponseTail {
@@ -277,36 +288,6 @@ fn error_response(request: &ApiRequest, error: &Error) -> ApiResponse {
         request.state.sql_metrics.leader_not_found.inc();
     }
     failure::sql_error(request, error)
-}
-
-/// Warns the client that its PRAGMA settings are lost when the request ends. This applies only to a request in which
-/// every statement changes a [`Setting`], as ORMs send when they connect; for any other request, the result is empty.
-///
-/// Returns one element per statement. The element is `None` if the statement sets the pragma to its default value.
-fn pragma_warnings(node: &Node, statements: &[Statement]) -> Vec<Option<String>> {
-    let setting = |statement: &Statement| match sql_syntax::Pragma::parse(&statement.sql)?.kind() {
-        StatementKind::Set(setting, is_on) => Some((setting, is_on)),
-        _ => None,
-    };
-    let settings: Option<Vec<_>> = statements.iter().map(setting).collect();
-    let warning = |(setting, is_on): (Setting, bool)| match setting {
-        Setting::ForeignKeys if is_on == node.transactions().enforces_foreign_keys() => None,
-        Setting::ForeignKeys => {
-            let value = if is_on { "on" } else { "off" };
-            Some(format!(
-                "this setting lasts only for the current request; to turn foreign keys {value} permanently, run: \
-                 quorlite settings set foreign_keys={value}"
-            ))
-        }
-        setting => is_on.then(|| {
-            let name = setting.name();
-            format!(
-                "this setting lasts only for the current request; send PRAGMA {name} together with the statements \
-                 that need it"
-            )
-        }),
-    };
-    settings.unwrap_or_default().into_iter().map(warning).collect()
 }
 
 /// Parses the statements of a write request, and determines whether they run in a single transaction.
@@ -329,7 +310,7 @@ fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequ
         RawStatements::Text(bytes) if bytes.is_empty() => Vec::new(),
         // No SQL statement starts with `[`, so the client has probably sent JSON with the wrong content type.
         RawStatements::Text(bytes) if bytes.trim_ascii_start().starts_with(b"[") => {
-            return Err(Box::new(statement_failed_response(request, JSON_AS_TEXT_MESSAGE)));
+            return Err(Box::new(statements_failed_response(request, [JSON_AS_TEXT_MESSAGE])));
         }
         RawStatements::Text(bytes) => match String::from_utf8_lossy(bytes) {
             Cow::Borrowed(text) => vec![Statement::new(text)],
@@ -367,19 +348,24 @@ fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequ
 
 /// Parses a JSON body without stalling other tasks. The size passed to `run_cpu_bound` is divided by 8, because parsing
 /// is about eight times as fast as encoding rows.
-fn parse_json_statements(body: &[u8]) -> Result<Vec<Statement>, ParseError> {
+pub fn parse_json_statements(body: &[u8]) -> Result<Vec<Statement>, ParseError> {
     run_cpu_bound(body.len() as u64 / 8, || reader::parse_statements(body))
 }
 
-/// Builds the response to a request whose only statement failed before it ran.
-fn statement_failed_response(request: &ApiRequest, error: &str) -> ApiResponse {
+/// Builds the response to a request whose statements have failed with `errors` before they ran.
+pub fn statements_failed_response(
+    request: &ApiRequest,
+    errors: impl IntoIterator<Item = impl Into<String>>,
+) -> ApiResponse {
     let shape = if request.uri.path().starts_with(QUERY_PATH) {
         ElementShape::Query
     } else {
         ElementShape::Mixed
     };
     let mut results = ResultsWriter::new(request.params.style(), shape);
-    let _ = results.end(ResultEnd::Failed(SqlError::new(error)), Duration::ZERO);
+    for error in errors {
+        let _ = results.end(ResultEnd::Failed(SqlError::new(error)), Duration::ZERO);
+    }
     let tail = ResponseTail {
         elapsed: request.caller.started_at.elapsed(),
         ..ResponseTail::default()
@@ -391,159 +377,6 @@ fn statement_failed_response(request: &ApiRequest, error: &str) -> ApiResponse {
 fn empty_request_response(request: &ApiRequest) -> ApiResponse {
     let tail = ResponseTail {
         elapsed: request.caller.started_at.elapsed(),
-        ..ResponseTail::default()
-    };
-    response::without_results(request.params.style(), &tail)
-}
-
-/// The error message for a queued write with the `wait` parameter that times out before it is applied.
-const WAIT_TIMEOUT_MESSAGE: &str = "queue wait timeout";
-
-/// The error code for a request with the `wait` parameter if a write ahead of it in the queue was dropped.
-const QUEUED_WRITE_DROPPED: &str = "queued_write_dropped";
-
-/// The error message when the write queue is full.
-const QUEUE_FULL_MESSAGE: &str = "too many queued writes; try again later";
-
-/// Queues a write (`POST /db/execute?queue`). The response is sent before the write is applied, unless the client sets
-/// `wait`. `node` is `None` while this node is starting.
-pub async fn execute_queued(request: &mut ApiRequest, node: Option<&Node>) -> HandlerResult {
-    request.state.sql_metrics.queued_writes.inc();
-    let body = request.read_body().await?;
-    if !request.params.has_flag("noleader") && node.and_then(Node::leader).is_none() {
-        request.state.sql_metrics.leader_not_found.inc();
-        return Err(response::retry_later(Error::from(FailureKind::NoLeader)).into());
-    }
-    // A queued write is acknowledged before it is proposed, so it must fit within the size limit of every voter that
-    // could become the leader.
-    let bytes_max = node.map_or(BODY_BYTES_MAX, |node| {
-        node.proposal_queue().command_bytes_max().min(BODY_BYTES_MAX)
-    });
-    let too_long = || {
-        let text = format!("queued write exceeds the limit of {bytes_max} bytes; split it into several requests");
-        ApiResponse::failure(StatusCode::PAYLOAD_TOO_LARGE, text)
-    };
-    if body.len() > BODY_BYTES_MAX {
-        return Err(too_long().into());
-    }
-    let statements = parse_queued_statements(request, &body)?;
-    // Measure the statements as the size check for log entries does. Otherwise a write could be acknowledged here, and
-    // later be rejected as too large when its batch is proposed.
-    let measure = |statement: &Statement| prost::Message::encoded_len(statement) + statement.overhead_bytes();
-    let bytes = statements.iter().map(measure).sum::<usize>();
-    if bytes > bytes_max {
-        return Err(too_long().into());
-    }
-    let reservation = Share::QueuedWrites.reserve(bytes).map_err(ApiResponse::from)?;
-    drop(body);
-    let deadline = tokio::time::Instant::now() + request.params.timeout();
-    let queue = &request.state.ingress.queue;
-    if let Some(node) = node
-        && !node.is_ready()
-        && !request.params.has_flag("noleader")
-    {
-        // A node that is still catching up does not know whether writes are paused.
-        node.wait_ready(request.params.timeout())
-            .await
-            .map_err(response::retry_later)?;
-    }
-    let admitted = match node {
-        Some(node) if !statements.is_empty() => {
-            Some(node.writer().write_pause().admit().map_err(response::retry_later)?)
-        }
-        Some(_) | None => None,
-    };
-    let push = queue.push(request.caller.identity.clone(), statements, reservation);
-    let push = pin!(tokio::time::timeout_at(deadline, push));
-    let pushed = request.watch_permission().guard(push).await;
-    // From here on, a pause finds the write in the queue.
-    drop(admitted);
-    match pushed.map_err(response::revoked_response)? {
-        Ok(Some(queued)) if request.params.has_flag("wait") => {
-            let response = wait_for_queued_write(request, queued, deadline).await;
-            if let Some(node) = node {
-                node.reader().wait_for_own_write(response.index).await;
-            }
-            Ok(response)
-        }
-        Ok(Some(queued)) => {
-            let mut response = queued_write_response(request, queued.sequence, None);
-            response.is_volatile = true;
-            Ok(response)
-        }
-        Ok(None) => Err(response::retry_later("this node is stopping; send the request to another node").into()),
-        Err(_) => Err(response::retry_later(QUEUE_FULL_MESSAGE).into()),
-    }
-}
-
-/// Parses the statements of a queued write. With the `wait` parameter, the statement list may be empty; the request
-/// then just waits until all earlier queued writes have been applied.
-fn parse_queued_statements(request: &ApiRequest, body: &Bytes) -> Result<Vec<Statement>, Box<ApiResponse>> {
-    let statements = match parse_json_statements(body) {
-        Ok(statements) => statements,
-        Err(ParseError::Empty) if request.params.has_flag("wait") => Vec::new(),
-        Err(ParseError::Shape) if request.params.has_flag("wait") && body.trim_ascii() == b"null" => Vec::new(),
-        Err(malformed) => return Err(invalid_body_response(&malformed)),
-    };
-    service::sql::check_pragmas(&statements)
-        .and_then(|()| service::sql::check_no_row_conditions(&statements, "queued writes share a transaction"))
-        .map_err(|error| Box::new(unqueued_write_response(request, error.to_string(), None)))?;
-    Ok(statements)
-}
-
-async fn wait_for_queued_write(
-    request: &ApiRequest,
-    queued: QueuedWrite,
-    deadline: tokio::time::Instant,
-) -> ApiResponse {
-    match tokio::time::timeout_at(deadline, queued.done).await {
-        Ok(Ok(QueueResult::Applied(index))) => {
-            let mut response = queued_write_response(request, queued.sequence, None);
-            response.index = index;
-            response
-        }
-        Ok(Ok(QueueResult::EarlierWriteDropped { sequence, index })) => {
-            // Omit the reason, because the dropped write may belong to another user.
-            let message = format!(
-                "queued write {sequence} was ahead of this request and was dropped; see the node's log for the reason; \
-                 do not resend the statements of this request, which were executed"
-            );
-            let failed = (message, QUEUED_WRITE_DROPPED.to_owned());
-            let mut response = queued_write_response(request, queued.sequence, Some(failed));
-            response.index = index;
-            response
-        }
-        Ok(Ok(QueueResult::Failed { message, code })) => {
-            queued_write_response(request, queued.sequence, Some((message, code)))
-        }
-        // The task that flushes the queue dropped this write without a result, which happens when the process is
-        // exiting.
-        Ok(Err(_)) => unqueued_write_response(request, "node is stopping".to_owned(), Some(OUTCOME_UNKNOWN)),
-        Err(_) => ApiResponse {
-            next_step: NextStep::Unknown,
-            ..ApiResponse::failure(StatusCode::REQUEST_TIMEOUT, WAIT_TIMEOUT_MESSAGE)
-        },
-    }
-}
-
-/// Builds the response to a queued write that has failed without a sequence number. The responses to queued writes never
-/// have results.
-fn unqueued_write_response(request: &ApiRequest, error: String, code: Option<&'static str>) -> ApiResponse {
-    let tail = ResponseTail {
-        error: Some(error),
-        code: code.map(Cow::Borrowed),
-        ..ResponseTail::default()
-    };
-    response::without_results(request.params.style(), &tail)
-}
-
-fn queued_write_response(request: &ApiRequest, sequence: u64, failed: Option<(String, String)>) -> ApiResponse {
-    let (error, code) = failed.unzip();
-    let tail = ResponseTail {
-        error,
-        code: code.filter(|code| !code.is_empty()).map(Cow::Owned),
-        elapsed: request.caller.started_at.elapsed(),
-        sequence,
         ..ResponseTail::default()
     };
     response::without_results(request.params.style(), &tail)
@@ -582,7 +415,7 @@ async fn read_statements_to_check(request: &mut ApiRequest) -> Result<Vec<Statem
 }
 
 /// Builds the error response for a body that is not a valid statement list.
-fn invalid_body_response(error: &ParseError) -> Box<ApiResponse> {
+pub fn invalid_body_response(error: &ParseError) -> Box<ApiResponse> {
     Box::new(ApiResponse::failure(StatusCode::BAD_REQUEST, error.message_with_hint()))
 }
 
@@ -622,5 +455,4 @@ fn syntax_check_response(request: &ApiRequest, statements: &[Statement], syntaxe
 #[cfg(test)]
 mod tests {
     mod data;
-    mod queued;
 }

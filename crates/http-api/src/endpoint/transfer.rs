@@ -357,7 +357,7 @@ fn make_load_response(request: &ApiRequest, form: LoadFormat, reply: &WriteReply
         Some(_) | None => {
             let style = request.params.style();
             let began = request.caller.started_at;
-            let results = sql::make_write_response(style, reply, sql::WriteEffect::Committed, began, Vec::new());
+            let results = sql::make_write_response(style, reply, sql::WriteEffect::Committed, began, None);
             endpoint::with_served_by(request, results, leader)
         }
     }

@@ -58,7 +58,7 @@ pub struct ResponseStyle {
     /// Encode every value according to its SQLite storage class (e.g. INTEGER or BLOB) and ignore its column's declared
     /// type, so that the client can reproduce the value exactly.
     pub stored_values: bool,
-    /// With `stored_values`, replace invalid UTF-8 in text instead of failing the statement.
+    /// Replace invalid UTF-8 in text, instead of encoding it as a BLOB or, with `stored_values`, failing the statement.
     pub lossy_text: bool,
     /// Include `sqlite_code` with each SQL error. rqlite has no such field, and some of its clients reject it.
     pub sqlite_code: bool,
@@ -166,6 +166,26 @@ impl ResultsWriter {
             .outcomes
             .iter()
             .try_for_each(|outcome| self.write_outcome(outcome));
+        self.json.out.end_attempt()
+    }
+
+    /// Writes the results of `count` statements that the failure of the last result in `reply` has rolled back. Every
+    /// result is an error, because rqlite's clients judge each statement by its own result. Fails like
+    /// [`Self::write_reply`].
+    pub fn write_rolled_back_reply(&mut self, reply: &WriteReply, count: usize) -> Result<(), Exhausted> {
+        let Some(cause) = reply.outcomes.last().and_then(StatementResult::error) else {
+            return self.write_reply(reply);
+        };
+        let consequence = cause.for_rolled_back_statement();
+        self.json.out.begin_attempt();
+        for number in 1..=count {
+            let error = if number == reply.outcomes.len() {
+                cause
+            } else {
+                &consequence
+            };
+            let _ = self.end(ResultEnd::Failed(error.clone()), Duration::ZERO);
+        }
         self.json.out.end_attempt()
     }
 
@@ -341,6 +361,7 @@ impl ResultsWriter {
     fn write_cell(&mut self, column: &Column, cell: CellRef<'_>) -> Result<(), CellError> {
         let json = &mut self.json;
         let style = self.style;
+        let is_utf8 = |bytes| str::from_utf8(bytes).is_ok();
         match cell {
             CellRef::Null => json.null(),
             CellRef::Integer(value) if column.is_boolean => json.boolean(value > 0),
@@ -352,17 +373,25 @@ impl ResultsWriter {
             CellRef::Real(value) if style.stored_values => json.value(|out| push_stored_real(out, value)),
             CellRef::Real(value) if value.is_finite() => json.value(|out| writer::push_float(out, value)),
             CellRef::Real(value) => return Err(CellError::Number(non_finite_name(value))),
-            CellRef::Text(text) if style.stored_values && !style.lossy_text && str::from_utf8(text).is_err() => {
+            CellRef::Text(text) if style.stored_values && !style.lossy_text && !is_utf8(text) => {
                 return Err(CellError::Statement(format!(
                     "column {} contains text that is not valid UTF-8; cast the column to BLOB, or use a SQL dump",
                     column.name
                 )));
             }
-            CellRef::Text(text) if column.is_time => json.string(writer::format_text_timestamp(text)),
-            CellRef::Text(text) => self.write_bytes(text, ValueFormat::String),
-            CellRef::Blob(bytes) if column.is_text => self.write_bytes(bytes, ValueFormat::String),
-            CellRef::Blob(bytes) if style.blob_array => self.write_bytes(bytes, ValueFormat::ByteArray),
-            CellRef::Blob(bytes) => self.write_bytes(bytes, ValueFormat::Base64),
+            CellRef::Text(text)
+                if column.is_time
+                    && let Some(time) = writer::format_text_timestamp(text) =>
+            {
+                json.string(time)
+            }
+            CellRef::Text(text) if style.lossy_text || is_utf8(text) => self.write_bytes(text, ValueFormat::String),
+            CellRef::Blob(bytes) if column.is_text && is_utf8(bytes) => self.write_bytes(bytes, ValueFormat::String),
+            // A JSON string would replace the invalid bytes, and could make different values equal.
+            CellRef::Text(bytes) | CellRef::Blob(bytes) if style.blob_array => {
+                self.write_bytes(bytes, ValueFormat::ByteArray)
+            }
+            CellRef::Text(bytes) | CellRef::Blob(bytes) => self.write_bytes(bytes, ValueFormat::Base64),
         }
         Ok(())
     }
@@ -654,7 +683,7 @@ struct Column {
     is_boolean: bool,
     /// Whether integers and strings are converted to rqlite's timestamp format.
     is_time: bool,
-    /// Whether BLOBs are encoded as text.
+    /// Whether BLOBs are encoded as text if they are valid UTF-8.
     is_text: bool,
     /// The order of all columns in the associative format; see [`column_order`]. Stored only in the first column.
     order: Vec<usize>,

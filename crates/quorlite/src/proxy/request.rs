@@ -248,13 +248,15 @@ where
 fn choose_retry_policy(head: &Parts) -> RetryPolicy {
     let path = head.uri.path();
     let query = head.uri.query().unwrap_or_default();
-    let has_parameter = |wanted: &str| form_urlencoded::parse(query.as_bytes()).any(|(name, _)| name == wanted);
-    let is_write = path.starts_with("/db/request") || (path.starts_with("/db/execute") && !has_parameter("queue"));
+    let find_parameter = |wanted: &str| form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == wanted);
+    let is_dry_run = find_parameter("dry_run").is_some_and(|(_, value)| matches!(&*value, "" | "1" | "true"));
+    let is_write =
+        path.starts_with("/db/request") || (path.starts_with("/db/execute") && find_parameter("queue").is_none());
     let runs_statements = is_write || path.starts_with("/db/query");
     if is_retried_by_client(&head.headers) {
         // Only one party can count and number the attempts that may have had an effect.
         RetryPolicy::IfNoEffect
-    } else if runs_statements && has_parameter("dry_run") {
+    } else if runs_statements && is_dry_run {
         RetryPolicy::Always
     } else if runs_statements && head.headers.contains_key(SESSION_HEADER) {
         // Even a query needs an idempotency key, because it may run in the session's open transaction.

@@ -239,7 +239,7 @@ fn subcommands_reject_invalid_command_lines() {
 }
 
 #[test]
-fn prints_stored_dates_and_warnings() {
+fn prints_stored_dates_and_rejects_a_lone_pragma() {
     let node = Node::start();
     node.execute("CREATE TABLE visit(day DATE)");
     node.execute("INSERT INTO visit VALUES('2026-03-01')");
@@ -253,7 +253,7 @@ fn prints_stored_dates_and_warnings() {
     let output = node.shell_command(&["-e", "PRAGMA foreign_keys=ON"]).output().unwrap();
     let printed = String::from_utf8(output.stderr).unwrap();
     assert!(
-        printed.starts_with("Warning: ") && printed.contains("quorlite settings set foreign_keys=on"),
+        !output.status.success() && printed.contains("quorlite settings set foreign_keys=on"),
         "{printed}"
     );
 }

@@ -89,12 +89,15 @@ async fn write_requests_are_atomic_unless_atomic_is_false() {
     let stopped =
         r#"{"results":[{"last_insert_id":1,"rows_affected":1},{"error":"UNIQUE constraint failed: pet.id"}]}"#;
     let count = r#"["SELECT count(*) FROM pet"]"#;
-    for target in [
-        "/db/execute",
-        "/db/execute?transaction",
-        "/db/execute?atomic=false&transaction",
+    let cause = "UNIQUE constraint failed: pet.id";
+    let other = format!("{cause}; another statement has this error, so this statement had no effect");
+    let all_failed = format!(r#"{{"results":[{{"error":"{other}"}},{{"error":"{cause}"}},{{"error":"{other}"}}]}}"#);
+    for (target, expected) in [
+        ("/db/execute", all_failed.as_str()),
+        ("/db/execute?transaction", stopped),
+        ("/db/execute?atomic=false&transaction", stopped),
     ] {
-        assert_eq!(server.post_text(target, body).await, stopped, "{target}");
+        assert_eq!(server.post_text(target, body).await, expected, "{target}");
         assert!(
             server.post_text("/db/query", count).await.ends_with("[[0]]}]}"),
             "{target}"
@@ -171,8 +174,8 @@ async fn values_are_rendered_according_to_their_column_types() {
         server.post_text("/db/query?blob_array", r#"["SELECT * FROM v"]"#).await,
         concat!(
             r#"{"results":[{"columns":["a","d","b","i","r"],"types":["text","date","boolean","integer","real"],"#,
-            r#""values":[["\u0000\ufffd","2031-05-06T00:00:00Z",true,9223372036854775807,3],"#,
-            r#"["\u003c\u0026\u003e","0001-01-01T00:00:00Z",false,-9223372036854775808,1e-7]]}]}"#
+            r#""values":[[[0,255],"2031-05-06T00:00:00Z",true,9223372036854775807,3],"#,
+            r#"["\u003c\u0026\u003e","next tuesday",false,-9223372036854775808,1e-7]]}]}"#
         )
     );
     let infinity = server.post("/db/query", r#"["SELECT 9e999"]"#).await;

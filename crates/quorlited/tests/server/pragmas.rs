@@ -117,9 +117,11 @@ async fn harmless_pragmas_return_plausible_rows_only_in_a_session() {
                 .await;
             assert_eq!(response.json()["error"], "disallowed pragma", "{sql}");
         }
-        let later = json!([format!("SELECT 1; {sql}")]).to_string();
-        let response = server.post("/db/execute", &later).await.json();
-        assert_eq!(response["results"][0]["error"], "disallowed pragma", "{sql}");
+        for prefix in ["SELECT 1;", "EXPLAIN", "SELECT 1; EXPLAIN QUERY PLAN"] {
+            let later = json!([format!("{prefix} {sql}")]).to_string();
+            let response = server.post("/db/execute", &later).await.json();
+            assert_eq!(response["error"], "disallowed pragma", "{later}");
+        }
     }
 }
 

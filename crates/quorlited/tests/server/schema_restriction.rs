@@ -30,7 +30,7 @@ const ALLOWED: [&str; 9] = [
     "CREATE TABLE IF NOT EXISTS pet(nick)",
     "DROP TABLE IF EXISTS absent",
     "PRAGMA user_version=3",
-    "PRAGMA recursive_triggers=ON",
+    "PRAGMA recursive_triggers=ON; DELETE FROM pet WHERE 0",
     "CREATE TEMP TABLE work(a); INSERT INTO pet SELECT a FROM work; DROP TABLE work",
     "REINDEX",
     "INSERT INTO search(search) VALUES('optimize')",

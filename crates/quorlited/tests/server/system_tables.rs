@@ -230,14 +230,12 @@ async fn live_query_of_a_hidden_table_reruns_after_every_write() {
     server
         .post("/db/execute", r#"["CREATE TABLE t(a)", "CREATE TABLE u(a)"]"#)
         .await;
-    let target = "/db/subscribe?q=SELECT+changes,(SELECT+count(*)+FROM+u)+FROM+sqlite_quorlite";
+    let target = "/db/subscribe?q=SELECT+idx,(SELECT+count(*)+FROM+u)+FROM+sqlite_quorlite";
     let mut stream = JsonLineStream::open(&server, target).await;
     stream.next().await;
-    server
-        .post(
-            "/db/execute",
-            r#"["INSERT INTO t VALUES(1), (2), (3), (4), (5), (6), (7)"]"#,
-        )
+    let written = server
+        .post("/db/execute?raft_index", r#"["INSERT INTO t VALUES(1)"]"#)
         .await;
-    while !stream.next().await.to_string().contains("[7,0]") {}
+    let expected = format!("[{},0]", written.json()["raft_index"]);
+    while !stream.next().await.to_string().contains(&expected) {}
 }

@@ -51,13 +51,13 @@ async fn assert_local_noon(node: &TestServer, expected: &str) {
 
 #[tokio::test]
 async fn cluster_keeps_the_zone_of_its_first_leader_until_it_is_changed() {
-    let dir = temp_data_dir();
-    let node = start_in_zone("Asia/Tokyo", dir.path()).await;
+    let (_temp, dir) = temp_data_dir();
+    let node = start_in_zone("Asia/Tokyo", &dir).await;
     node.post("/db/execute", r#"["CREATE TABLE t(noon)"]"#).await;
     assert_local_noon(&node, "21:00:00").await;
     node.stop().await;
 
-    let node = start_in_zone("America/New_York", dir.path()).await;
+    let node = start_in_zone("America/New_York", &dir).await;
     assert_local_noon(&node, "21:00:00").await;
     assert_eq!(node.get("/quorlite/settings").await.json()["time_zone"], "Asia/Tokyo");
 

@@ -72,7 +72,7 @@ async fn unknown_rowid_survives_a_rollback_and_a_rebase_on_every_node() {
         session.run_ok(node, "BEGIN").await;
         session.run_ok(node, "SELECT 1").await;
         // This write makes the transaction move to a new fork when it takes the write lock.
-        let sessionless = r#"["UPDATE keyed SET n = n + 0 * last_insert_rowid()", "INSERT INTO search VALUES('a')"]"#;
+        let sessionless = r#"["UPDATE keyed SET n = n", "INSERT INTO search VALUES('a')"]"#;
         let response = node.post_text("/db/execute", sessionless).await;
         assert!(!response.contains("withheld"), "{response}");
         assert_eq!(session.run_ok(node, UPDATE).await, withheld_result());

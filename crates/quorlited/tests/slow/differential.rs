@@ -83,16 +83,12 @@ const DIFFERENCES: &[(&str, &str)] = &[
         "no statement that is generated changes rows internally",
     ),
     (
-        "Without a session, `/db/*` shares the cluster's counters",
+        "Without a session, each request to `/db/*` is a new connection",
         "`FrontEnd::Token` does not compare counters, change settings or begin with SAVEPOINT",
     ),
     (
         "On `/db/*`, `RETURNING` replaces the counters with rows",
         "`FrontEnd::clear_unreported_fields` removes the counters",
-    ),
-    (
-        "On `/db/*`, a comment after the last semicolon counts as a statement",
-        "`Client::run_native` removes such a comment",
     ),
     (
         "On `/db/*`, parameter names must begin with a letter",

@@ -58,7 +58,10 @@ async fn enqueue(service: &Service, sql: &str) -> QueuedWrite {
     let queue = service.queue();
     let statements = vec![Statement::new(sql)];
     let permit = memory::Share::QueuedWrites.reserve(sql.len()).unwrap();
-    queue.push(CallerIdentity::TRUSTED, statements, permit).await.unwrap()
+    queue
+        .push(CallerIdentity::TRUSTED, statements, false, permit)
+        .await
+        .unwrap()
 }
 
 #[tokio::test]

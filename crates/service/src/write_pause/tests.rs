@@ -179,7 +179,7 @@ async fn accepted_writes_finish_before_the_pause() {
         let statements = vec![Statement::new("CREATE TABLE IF NOT EXISTS t(v)")];
         let queued = follower
             .queue()
-            .push(CallerIdentity::TRUSTED, statements, memory)
+            .push(CallerIdentity::TRUSTED, statements, false, memory)
             .await
             .unwrap();
         let token = begin_insert(&follower, mode).await.unwrap();
@@ -202,7 +202,9 @@ async fn repeated_pause_fails_while_a_member_has_queued_writes() {
     let follower = cluster.service("c");
     let memory = Share::QueuedWrites.reserve(1).unwrap();
     let statements = vec![Statement::new(INSERT)];
-    let pushed = follower.queue().push(CallerIdentity::TRUSTED, statements, memory);
+    let pushed = follower
+        .queue()
+        .push(CallerIdentity::TRUSTED, statements, false, memory);
     let queued = pushed.await.unwrap();
     assert_pause_fails(&cluster, "node c has 1 queued writes that it loses", "already paused").await;
 

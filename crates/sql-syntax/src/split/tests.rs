@@ -1,6 +1,6 @@
 //! Tests statement boundaries.
 
-use super::{is_complete, split_statements};
+use super::{is_complete, split_statements, trim_after_last_statement};
 
 #[test]
 fn statements_end_at_their_semicolons() {
@@ -31,5 +31,22 @@ fn statements_end_at_their_semicolons() {
     ] {
         assert_eq!(split_statements(text).collect::<Vec<_>>(), statements, "{text}");
         assert_eq!(is_complete(text), is_terminated, "{text}");
+    }
+}
+
+#[test]
+fn only_text_after_the_last_semicolon_is_trimmed() {
+    for (text, expected) in [
+        ("DELETE FROM t; -- all", "DELETE FROM t;"),
+        ("DELETE FROM t /* a */; /* b */ ;\n; /* c", "DELETE FROM t /* a */;"),
+        ("SELECT 1; -- a\nSELECT 2; -- b;", "SELECT 1; -- a\nSELECT 2;"),
+        (
+            "SELECT 1; CREATE VIEW v AS SELECT 1 -- stored",
+            "SELECT 1; CREATE VIEW v AS SELECT 1 -- stored",
+        ),
+        ("SELECT '; -- a'", "SELECT '; -- a'"),
+        ("-- a; b", "-- a; b"),
+    ] {
+        assert_eq!(trim_after_last_statement(text), expected);
     }
 }

@@ -14,8 +14,8 @@
 //!
 //! A setting changed by a PRAGMA lasts until the end of the entry. BEGIN and COMMIT group statements within the entry.
 //!
-//! A batch of queued requests is also one entry. Its requests come from unrelated clients, so a TEMP table or a BEGIN
-//! lasts only until the next unit that has [`Statement::begins_queued_request`] set.
+//! A batch of queued requests is also one entry. Its requests come from unrelated clients, so a TEMP table, a BEGIN or
+//! a counter lasts only until the next unit that has [`Statement::begins_queued_request`] set.
 //!
 //! An entry may need more than one attempt:
 //!
@@ -36,6 +36,7 @@ use protocol::fault;
 use protocol::request::{
     OutcomeKind, RecordedFailure, SessionCounters, Statement, StatementResult, WriteReply, WriteRequest,
 };
+use protocol::version::ClusterVersion;
 
 use crate::connection::values::truncate_error_for_reply;
 use crate::error::Error;
@@ -165,6 +166,11 @@ impl RequestRun<'_, '_> {
                     break;
                 }
                 self.discard_temp_tables()?;
+                if let Some(session) = self.request.session
+                    && engine.context.callbacks.version() >= ClusterVersion::V9
+                {
+                    self.runner.set_counters(session.counters);
+                }
             }
             if text.sql.is_empty() {
                 continue;

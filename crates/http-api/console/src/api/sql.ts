@@ -59,7 +59,9 @@ export async function sendStatements(
   onRows: RowsCallback,
   request: RequestOptions = {},
 ): Promise<SqlResponse> {
-  const response = await sendRequest(path, {
+  // Without `transaction`, every statement would report the error of the one that failed.
+  const isTransaction = statements.length > 1 && !path.startsWith("/db/query");
+  const response = await sendRequest(isTransaction ? `${path}${path.includes("?") ? "&" : "?"}transaction` : path, {
     method: "POST",
     body: encodeStatements(statements),
     ...request,

@@ -159,7 +159,7 @@ async fn single_node_serves_operator_endpoints_but_rejects_resync() {
     let now = json(&server.get("/quorlite/settings").await.body);
     assert_eq!(
         now,
-        serde_json::json!({"foreign_keys": true, "auto_backups": false, "changes": false, "writes": "on"})
+        serde_json::json!({"foreign_keys": true, "auto_backups": false, "changes": false, "time_zone": "UTC", "writes": "on"})
     );
     let rejected = server.post("/quorlite/resync", "").await;
     assert_eq!(

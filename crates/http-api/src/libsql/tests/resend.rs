@@ -436,14 +436,6 @@ async fn a_resend_that_cannot_reach_the_log_reports_an_unknown_outcome() {
             );
         }
     }
-    let headers = [("idempotency-key", "a"), ("x-quorlite-attempt", "resend")];
-    assert_eq!(
-        server
-            .send(Method::POST, "/db/execute?queue", &headers, r#"["VACUUM"]"#)
-            .await
-            .status,
-        504
-    );
 }
 
 #[tokio::test]

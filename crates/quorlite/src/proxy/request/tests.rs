@@ -24,6 +24,10 @@ fn retry_policy_depends_on_method_and_url() {
         ("POST /db/execute?queue", RetryPolicy::IfNoEffect),
         ("POST /db/execute?wait&%71ueue=1", RetryPolicy::IfNoEffect),
         ("POST /db/execute?dry_run", RetryPolicy::Always),
+        (
+            "POST /db/execute?dry_run=false&dry_run",
+            RetryPolicy::WithIdempotencyKey,
+        ),
         ("POST /v2/pipeline", RetryPolicy::WithIdempotencyKey),
         ("POST /", RetryPolicy::WithIdempotencyKey),
         ("POST /db/subscribe", RetryPolicy::Always),

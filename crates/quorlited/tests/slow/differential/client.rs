@@ -4,7 +4,7 @@ use hyper::Method;
 use launcher::TestServer;
 use serde_json::{Value, json};
 
-use super::generate::{Action, Effect, Statement, TRAILING_COMMENT};
+use super::generate::{Action, Effect, Statement};
 use super::{ObservedResult, Response};
 use crate::support::streams::{Socket, open_authenticated_stream, send_and_receive};
 
@@ -135,10 +135,7 @@ impl Client {
         let encode = |statement: &Statement| {
             let arguments = statement.arguments.iter();
             let values = arguments.map(|(name, value)| name.map_or(value.clone(), |name| json!({name: value})));
-            [json!(statement.sql.trim_end_matches(TRAILING_COMMENT))]
-                .into_iter()
-                .chain(values)
-                .collect::<Value>()
+            [json!(statement.sql)].into_iter().chain(values).collect::<Value>()
         };
         let body = statements.iter().map(encode).collect::<Value>().to_string();
         let header = match self.front_end {

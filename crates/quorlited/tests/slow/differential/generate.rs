@@ -18,9 +18,6 @@ pub const SCHEMA: &str = "
     PRAGMA user_version = 0;
     ANALYZE";
 
-/// A comment that can follow the semicolon of a statement.
-pub const TRAILING_COMMENT: &str = " -- done";
-
 // In the templates, `#` is a small number, `^` is a short string, `<…|…>` is one of several alternatives, and a space
 // is any whitespace or comment.
 const QUERIES: &[&str] = &[
@@ -293,7 +290,7 @@ impl Generator {
         if self.below(4) == 0 {
             sql = sql.to_ascii_lowercase();
         }
-        sql.push_str(self.choose(&["", "", ";", ";\n", &format!(";{TRAILING_COMMENT}")]));
+        sql.push_str(self.choose(&["", "", ";", ";\n", "; -- done"]));
         Statement {
             effect,
             ..Statement::plain(&sql)

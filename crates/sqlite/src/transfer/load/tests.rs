@@ -410,12 +410,10 @@ fn table_that_needs_random_rowids_is_reported() {
             None,
         ),
     ] {
-        let fixture = Fixture::new();
+        let mut fixture = Fixture::new();
         let file = fixture.make_file(sql);
-        let pending = fixture.generations.begin_generation().unwrap();
-        let mut upload = DatabaseUpload::new(pending.database()).unwrap();
-        upload.write(&file).unwrap();
-        let validated = upload.finish(&fixture.options, || true).unwrap();
+        let pending = fixture.upload_file(&file).unwrap();
+        let validated = super::validate(&pending.database(), &fixture.options, || true).unwrap();
         assert_eq!(validated.table_with_largest_rowid.as_deref(), expected, "{sql}");
     }
 }

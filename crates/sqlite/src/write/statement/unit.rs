@@ -64,7 +64,7 @@ struct UnitScope {
 }
 
 impl StatementScope for UnitScope {
-    /// As in rqlite, a trailing comment counts as a statement with an empty result.
+    /// A trailing comment counts as a statement with an empty result. The service removes it, but older entries have it.
     fn has_statement(tail: &str) -> bool {
         !tail.trim_matches(is_blank).is_empty()
     }

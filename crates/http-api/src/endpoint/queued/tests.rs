@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use service::queue::BODY_BYTES_MAX;
 use test_wait::wait_until;
 
@@ -89,6 +90,79 @@ async fn pragmas_do_not_leak_to_later_requests_in_a_batch() {
         assert_eq!(server.post(&format!("/db/execute?{query}"), body).await.status, 200);
     }
     assert_eq!(table_contents(&server).await, "162");
+}
+
+/// Sends `bodies` so that they share one batch, and returns the error that each request has waited for.
+async fn send_batch(is_transaction: bool, bodies: &[&str]) -> (TestServer, Vec<serde_json::Value>) {
+    let server = TestServer::start_leader_with(|_, service| {
+        service.queue.timeout = Duration::from_secs(3600);
+        service.queue.batch_size = bodies.len();
+        service.queue.transaction = is_transaction;
+    })
+    .await;
+    create_table(&server).await;
+    let responses = join_all(bodies.iter().map(|body| server.post("/db/execute?queue&wait", body))).await;
+    let parse = |response: TestResponse| serde_json::from_str::<serde_json::Value>(&response.body).unwrap();
+    let errors = Vec::from_iter(responses.into_iter().map(|response| parse(response)["error"].clone()));
+    (server, errors)
+}
+
+#[tokio::test]
+async fn waiting_request_receives_only_its_own_error() {
+    let (server, errors) = send_batch(
+        false,
+        &[
+            r#"["", "INSERT INTO t VALUES(1, 'a')"]"#,
+            r#"["INSERT INTO t VALUES(2, 'b')", "DELETE FROM missing"]"#,
+            r#"["INSERT INTO t VALUES(3, last_insert_rowid())"]"#,
+            r#"["INSERT INTO t VALUES(4, 'c')"]"#,
+        ],
+    )
+    .await;
+    assert!(errors[0].is_null() && errors[3].is_null(), "{errors:?}");
+    assert_eq!(
+        errors[1],
+        "no such table: missing; this is the error of statement 2, and 1 of the 2 statements have succeeded"
+    );
+    assert!(
+        errors[2]
+            .as_str()
+            .unwrap()
+            .starts_with("last_insert_rowid() is unknown"),
+        "{errors:?}"
+    );
+    assert_eq!(table_contents(&server).await, "abc");
+}
+
+#[tokio::test]
+async fn every_request_of_a_rolled_back_batch_receives_the_cause() {
+    let insert = r#"["INSERT INTO t(b) VALUES('a')"]"#;
+    let (server, errors) = send_batch(true, &[insert, r#"["DELETE FROM missing"]"#, insert]).await;
+    for error in errors {
+        assert!(error.as_str().unwrap().starts_with("no such table: missing"), "{error}");
+    }
+    assert_eq!(table_contents(&server).await, "null");
+}
+
+#[tokio::test]
+async fn queued_transaction_is_atomic_and_does_not_affect_other_requests() {
+    let server = TestServer::start_leader().await;
+    create_table(&server).await;
+    for switch in ["transaction", "atomic=true"] {
+        server
+            .post("/db/execute?queue", r#"["INSERT INTO t(b) VALUES('a')"]"#)
+            .await;
+        let body = r#"["INSERT INTO t(b) VALUES('x')", "DELETE FROM missing"]"#;
+        let response = server.post(&format!("/db/execute?queue&wait&{switch}"), body).await;
+        assert!(
+            response
+                .body
+                .starts_with(r#"{"results":[{"error":"no such table: missing"}],"error":"no such table: missing","#),
+            "{}",
+            response.body
+        );
+    }
+    assert_eq!(table_contents(&server).await, "aa");
 }
 
 #[tokio::test]
