@@ -273,8 +273,7 @@ pub struct ChangeRef<'a> {
 
 impl ChangeRef<'_> {
     /// Encodes this change and passes the output to `put` in several slices, without copying any value. Appending the
-    /// output to an encoded [`ChangeGroup`] adds the change to that group. Invalid UTF-8 in text values is replaced
-    /// with U+FFFD.
+    /// output to an encoded [`ChangeGroup`] adds the change to that group.
     pub fn encode(&self, put: &mut impl FnMut(&[u8])) {
         // The length prefix comes first, so encode twice: once to measure and once to write.
         let mut length = 0;
@@ -294,13 +293,7 @@ impl ChangeRef<'_> {
         put_via_stack_buffer(put, |out| numbers.encode_raw(out));
         for (tag, cells) in [(BEFORE_TAG, self.before), (AFTER_TAG, self.after)] {
             for cell in cells {
-                match cell {
-                    CellRef::Text(bytes) if self.has_stored_text => {
-                        put_cell_header(tag, INVALID_TEXT_TAG, bytes.len(), put);
-                        put(bytes);
-                    }
-                    _ => put_cell(tag, *cell, put),
-                }
+                put_cell(tag, *cell, self.has_stored_text, put);
             }
         }
         if !self.sql.is_empty() {
@@ -310,16 +303,15 @@ impl ChangeRef<'_> {
     }
 }
 
-fn put_cell(tag: u32, cell: CellRef<'_>, put: &mut impl FnMut(&[u8])) {
+fn put_cell(tag: u32, cell: CellRef<'_>, has_stored_text: bool, put: &mut impl FnMut(&[u8])) {
     let value = match cell {
         CellRef::Null => None,
         CellRef::Integer(value) => Some(Value::Integer(value)),
         CellRef::Real(value) => Some(Value::Real(value)),
         CellRef::Text(text) => {
-            let mut length = 0;
-            put_utf8_lossy(text, &mut |part| length += part.len());
-            put_cell_header(tag, TEXT_TAG, length, put);
-            return put_utf8_lossy(text, put);
+            let is_utf8 = !has_stored_text && str::from_utf8(text).is_ok();
+            put_cell_header(tag, if is_utf8 { TEXT_TAG } else { INVALID_TEXT_TAG }, text.len(), put);
+            return put(text);
         }
         CellRef::Blob(bytes) => {
             put_cell_header(tag, BLOB_TAG, bytes.len(), put);
@@ -351,18 +343,4 @@ fn put_via_stack_buffer(put: &mut impl FnMut(&[u8]), encode: impl FnOnce(&mut &m
     encode(&mut rest);
     let length = NUMERIC_FIELDS_BYTES_MAX - rest.len();
     put(&buffer[..length]);
-}
-
-/// Passes `text` to `put` in slices, replacing invalid UTF-8 as [`String::from_utf8_lossy`] does, but without
-/// allocating.
-fn put_utf8_lossy(text: &[u8], put: &mut impl FnMut(&[u8])) {
-    if std::str::from_utf8(text).is_ok() {
-        return put(text);
-    }
-    for chunk in text.utf8_chunks() {
-        put(chunk.valid().as_bytes());
-        if !chunk.invalid().is_empty() {
-            put("\u{fffd}".as_bytes());
-        }
-    }
 }

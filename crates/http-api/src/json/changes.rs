@@ -53,7 +53,7 @@ pub enum CellFormat {
     Base64Blobs,
     /// `blob_array`: a BLOB is an array of bytes.
     BlobArrays,
-    /// `stored_values`: in addition, a REAL never looks like an INTEGER or NULL, and text must be valid UTF-8.
+    /// `stored_values`: in addition, a REAL never looks like an INTEGER or text, and a live query rejects invalid UTF-8.
     Stored,
     /// `stored_values` with `lossy_text`: invalid UTF-8 is replaced with U+FFFD.
     StoredLossy,
@@ -74,8 +74,8 @@ impl From<ResponseStyle> for CellFormat {
 }
 
 impl CellFormat {
-    /// Returns false if `cell` must cause an error instead of being written. This never applies to a captured change,
-    /// in which invalid UTF-8 has already been replaced.
+    /// Returns false if `cell` must end a live query instead of being written. A change feed cannot skip a value, so it
+    /// does not check this.
     pub(crate) fn can_represent(self, cell: CellRef<'_>) -> bool {
         match cell {
             CellRef::Text(text) if self == Self::Stored => str::from_utf8(text).is_ok(),
@@ -83,18 +83,22 @@ impl CellFormat {
         }
     }
 
-    /// Writes a value according to its storage class.
+    /// Writes a value according to its storage class. Text that is not valid UTF-8 is written like a BLOB.
     pub(crate) fn write_cell(self, json: &mut JsonWriter, cell: CellRef<'_>) {
         match (cell, self) {
             (CellRef::Null, _) => json.null(),
             (CellRef::Integer(value), _) => json.integer(value),
             (CellRef::Real(value), Self::Stored | Self::StoredLossy) => json.value(|out| push_stored_real(out, value)),
             // JSON has no infinity.
-            (CellRef::Real(value), _) if !value.is_finite() => json.null(),
+            (CellRef::Real(value), _) if !value.is_finite() => {
+                json.string(if value < 0.0 { "-Infinity" } else { "Infinity" })
+            }
             (CellRef::Real(value), _) => json.value(|out| writer::push_float(out, value)),
-            (CellRef::Text(text), _) => json.string(text),
-            (CellRef::Blob(bytes), Self::Base64Blobs) => json.value(|out| writer::push_base64(out, &STANDARD, bytes)),
-            (CellRef::Blob(bytes), _) => {
+            (CellRef::Text(text), _) if self == Self::StoredLossy || str::from_utf8(text).is_ok() => json.string(text),
+            (CellRef::Text(bytes) | CellRef::Blob(bytes), Self::Base64Blobs) => {
+                json.value(|out| writer::push_base64(out, &STANDARD, bytes))
+            }
+            (CellRef::Text(bytes) | CellRef::Blob(bytes), _) => {
                 json.begin_array();
                 bytes.iter().for_each(|byte| json.integer(*byte));
                 json.end_array();

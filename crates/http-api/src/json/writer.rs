@@ -453,7 +453,7 @@ fn push_exponent_notation(out: &mut OutputBuffer, digits: &[u8], point: i32) {
     out.extend_from_slice(itoa::Buffer::new().format(exponent.unsigned_abs()).as_bytes());
 }
 
-/// Go's zero time, which is returned for text that cannot be parsed as a timestamp.
+/// Go's zero time, with which rqlite reports that something has never happened.
 pub const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
 
 /// The largest magnitude at which an integer timestamp is interpreted as seconds. Larger values are interpreted as
@@ -483,11 +483,11 @@ pub fn format_time(time: SystemTime) -> String {
 }
 
 /// Converts text from a `date`, `datetime` or `timestamp` column to RFC 3339, as Go's `time` package would. Accepts the
-/// formats that are commonly used with SQLite; any other text becomes [`ZERO_TIME`].
-pub fn format_text_timestamp(text: &[u8]) -> String {
+/// formats that are commonly used with SQLite, and returns `None` for any other text.
+pub fn format_text_timestamp(text: &[u8]) -> Option<String> {
     let text = text.strip_suffix(b"Z").unwrap_or(text);
     let parsed = TimeParser(text).read_timestamp();
-    parsed.map_or_else(|| ZERO_TIME.to_owned(), |(time, zone)| format_rfc3339(time, zone))
+    parsed.map(|(time, zone)| format_rfc3339(time, zone))
 }
 
 /// Formats a time like Go's `RFC3339Nano`, which omits the trailing zeros of the fraction. `zone` is `Z` or an offset.

@@ -19,7 +19,7 @@ fn sample_cells() -> Vec<Cell> {
         Some(Value::Integer(i64::MIN)),
         Some(Value::Real(0.0)),
         Some(Value::Text(String::new())),
-        Some(Value::Text("a\u{fffd}\u{fffd}b\u{fffd}".to_owned())),
+        Some(Value::InvalidText(b"a\xff\xf0\x9fb\xc3"[..].into())),
         Some(Value::Text("\u{e4}".to_owned())),
         Some(Value::Blob(vec![7; 300].into())),
     ];

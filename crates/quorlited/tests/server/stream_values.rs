@@ -57,3 +57,12 @@ async fn live_query_with_stored_values_replaces_invalid_text_only_with_lossy_tex
     let mut live = JsonLineStream::open(&node, &format!("{TARGET}&lossy_text")).await;
     assert_eq!(live.next().await["rows"][0], json!(["\u{fffd}", [255], null]));
 }
+
+#[tokio::test]
+async fn feed_distinguishes_invalid_texts_and_infinity() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let node = TestServer::start(&dir, &[]).await;
+    let feed_url = insert_row(&node, "CAST(x'80' AS TEXT), CAST(x'81' AS TEXT), -9e999").await;
+    let message = open_feed(&node, &feed_url).await.next().await;
+    assert_eq!(inserted_values(&message), json!(["gA==", "gQ==", "-Infinity"]));
+}

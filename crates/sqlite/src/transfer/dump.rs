@@ -12,6 +12,7 @@
 //!                         a dump of selected tables replaces only the rows of those tables
 //!     sqlite_stat1:       ANALYZE "sqlite_master", then its rows
 //!  indexes, triggers and views, in creation order; only for the requested tables and views
+//!  user_version and application_id; only if they are not 0, and all tables are requested
 //!  a check that the database uses UTF-8; only if some text is not valid UTF-8
 //!  COMMIT;
 //! ```
@@ -22,10 +23,11 @@
 //!   Invalid UTF-8 cannot appear in SQL, so such text is written as `CAST(X'…' AS TEXT)`. Valid text never is, because
 //!   a UTF-16 database would read those bytes as UTF-16. For the same reason, a dump that contains such a cast fails in
 //!   a UTF-16 database.
-//! * If the database has a virtual table, hidden rowids are restored too, because e.g. a full-text index or the chunks
-//!   of a `vec0` table can refer to them. That also applies if the virtual table is not among the selected tables.
+//! * Hidden rowids are restored too, because other rows and indexes can refer to them. A row names its rowid only if
+//!   SQLite would otherwise assign another.
 //! * No value contains a raw line break, because SQLite's shell and Git convert CR LF to LF.
 
+use std::mem;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -84,14 +86,19 @@ const SELECT_OTHER_OBJECTS: &str = "SELECT tbl_name, sql FROM sqlite_schema WHER
 const SELECT_TABLES_AND_VIEWS: &str =
     "SELECT name, sql FROM sqlite_schema WHERE type IN ('table', 'view') AND sql IS NOT NULL ORDER BY name";
 
-/// Query for the shadow tables of `?1`, if that is a virtual table. Like SQLite's shell, it selects them by their
-/// prefix, because `pragma_table_list` recognizes a shadow table only if the module is loaded and reports the name.
-const SELECT_SHADOW_TABLES: &str = "SELECT shadow.name FROM sqlite_schema AS owner CROSS JOIN sqlite_schema AS shadow \
-    WHERE owner.name=?1 COLLATE NOCASE AND owner.type='table' AND ifnull(owner.rootpage, 0)=0 \
-    AND shadow.type='table' AND shadow.name NOT LIKE 'sqlite\\_%' ESCAPE '\\' \
-    AND lower(substr(shadow.name, 1, length(owner.name) + 1))=lower(owner.name) || '_'";
-
-const SELECT_HAS_VIRTUAL_TABLE: &str = "SELECT 1 FROM sqlite_schema WHERE type='table' AND rootpage=0 LIMIT 1";
+/// Query for the shadow tables of `?1`, if that is a virtual table. SQLite recognizes a shadow table only if its module
+/// reports the name, which sqlite-vec does not do for its vectors. If a module reports no names, e.g. because it is not
+/// loaded, every table with the prefix counts. The auxiliary full-text modules have no shadow tables.
+const SELECT_SHADOW_TABLES: &str = "WITH candidate AS MATERIALIZED (\
+      SELECT list.name, list.type, owner.sql FROM sqlite_schema AS owner CROSS JOIN pragma_table_list AS list \
+      WHERE owner.name=?1 COLLATE NOCASE AND owner.type='table' AND ifnull(owner.rootpage, 0)=0 \
+      AND list.schema='main' AND list.name NOT LIKE 'sqlite\\_%' ESCAPE '\\' \
+      AND lower(substr(list.name, 1, length(owner.name) + 1))=lower(owner.name) || '_'), \
+    own AS (SELECT * FROM candidate WHERE type IN ('table', 'shadow') AND NOT EXISTS(\
+      SELECT 1 FROM candidate AS other WHERE other.type='virtual' \
+      AND lower(substr(candidate.name, 1, length(other.name) + 1))=lower(other.name) || '_')) \
+    SELECT name FROM own WHERE type='shadow' OR substr(name, length(?1) + 1) GLOB '_vector_chunks[0-9]*' \
+      OR sql NOT LIKE '%USING fts%' AND NOT EXISTS(SELECT 1 FROM own WHERE type='shadow')";
 
 const SELECT_HAS_SEQUENCE: &str = "SELECT 1 FROM sqlite_schema WHERE name='sqlite_sequence'";
 
@@ -192,11 +199,6 @@ impl Dump {
     fn write_all(&self, writer: &mut DumpWriter<'_>) -> Result<(), DumpError> {
         self.check_requested_tables_exist()?;
         writer.push(b"PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n")?;
-        let mut has_virtual_table = false;
-        self.for_each_row(SELECT_HAS_VIRTUAL_TABLE, None, |_| {
-            has_virtual_table = true;
-            Ok(())
-        })?;
         let table_list = TableList::read(self.snapshot_guard.connection()).map_err(to_sql_error)?;
         let mut is_schema_writable = false;
         for table in self.list_tables()? {
@@ -215,7 +217,7 @@ impl Dump {
             }
             writer.push(b";\n")?;
             let options = table_list.find_options(&table.name).map_err(to_sql_error)?;
-            let rowid_name = if has_virtual_table && table.kind == TableKind::Ordinary {
+            let rowid_name = if table.kind == TableKind::Ordinary {
                 find_hidden_rowid(self.snapshot_guard.connection(), &table.name, options).map_err(to_sql_error)?
             } else {
                 None
@@ -237,11 +239,25 @@ impl Dump {
         if is_schema_writable {
             writer.push(b"PRAGMA writable_schema=OFF;\n")?;
         }
+        if self.requested.is_empty() {
+            self.write_header_fields(writer)?;
+        }
         if writer.has_invalid_utf8 {
             writer.push(REQUIRE_UTF8_DATABASE.as_bytes())?;
         }
         writer.push(b"COMMIT;\n")?;
         writer.flush()
+    }
+
+    /// Writes the numbers that an application can store in the database's header.
+    fn write_header_fields(&self, writer: &mut DumpWriter<'_>) -> Result<(), DumpError> {
+        for name in ["application_id", "user_version"] {
+            self.for_each_row(&format!("PRAGMA {name}"), None, |cells| match cells {
+                [CellRef::Integer(value)] if *value != 0 => writer.push(format!("PRAGMA {name}={value};\n").as_bytes()),
+                _ => Ok(()),
+            })?;
+        }
+        Ok(())
     }
 
     /// Writes the AUTOINCREMENT counters of the requested tables. Without its counter, a restored table would reuse the
@@ -314,7 +330,7 @@ impl Dump {
         self.requested.is_empty() || self.requested.iter().any(is_name)
     }
 
-    /// Writes the rows of `table`. If `rowid_name` is set, they include their rowids under that name.
+    /// Writes the rows of `table`. If `rowid_name` is set, they keep their rowids, which have that name.
     fn write_rows(
         &self,
         table: &Table,
@@ -335,16 +351,25 @@ impl Dump {
         columns.extend(rowid_name.map(str::to_owned));
         let columns = columns.join(",");
         let name = quote_identifier(&table.name);
-        let insert = if rowid_name.is_some() {
-            format!("INSERT INTO {name}({columns}) VALUES(")
-        } else {
-            format!("INSERT INTO {name} VALUES(")
-        };
+        let insert = format!("INSERT INTO {name} VALUES(");
+        let insert_with_rowid = format!("INSERT INTO {name}({columns}) VALUES(");
         let select = format!("SELECT {columns} FROM main.{name}{not_indexed}");
         let (Some(mut quote), _) = self.snapshot_guard.cached_connection().prepare(SELECT_QUOTED_VALUE)? else {
             return Ok(());
         };
+        let mut previous_rowid = 0;
         self.for_each_row(&select, None, |cells| {
+            let (insert, cells) = match (rowid_name, cells) {
+                (Some(_), [values @ .., CellRef::Integer(rowid)]) => {
+                    let is_next = rowid.checked_sub(mem::replace(&mut previous_rowid, *rowid)) == Some(1);
+                    if is_next {
+                        (&insert, values)
+                    } else {
+                        (&insert_with_rowid, cells)
+                    }
+                }
+                _ => (&insert, cells),
+            };
             writer.push(insert.as_bytes())?;
             writer.write_cells(cells, &mut quote)?;
             writer.push(b");\n")

@@ -21,12 +21,16 @@ fn converts_text_timestamps() {
         ("0000-01-01", "0000-01-01T00:00:00Z"),
         ("9999-12-31 23:59:59.999999999", "9999-12-31T23:59:59.999999999Z"),
     ] {
-        assert_eq!(format_text_timestamp(stored.as_bytes()), returned, "{stored}");
+        assert_eq!(
+            format_text_timestamp(stored.as_bytes()).as_deref(),
+            Some(returned),
+            "{stored}"
+        );
     }
 }
 
 #[test]
-fn unparsable_text_becomes_the_zero_time() {
+fn unparsable_text_is_not_converted() {
     for stored in [
         "",
         "Z",
@@ -50,13 +54,9 @@ fn unparsable_text_becomes_the_zero_time() {
         "12031-05-06",
         "2031/05/06",
     ] {
-        assert_eq!(
-            format_text_timestamp(stored.as_bytes()),
-            "0001-01-01T00:00:00Z",
-            "{stored}"
-        );
+        assert_eq!(format_text_timestamp(stored.as_bytes()), None, "{stored}");
     }
-    assert_eq!(format_text_timestamp(b"\xff"), "0001-01-01T00:00:00Z");
+    assert_eq!(format_text_timestamp(b"\xff"), None);
 }
 
 #[test]

@@ -381,13 +381,13 @@ fn only_hidden_rowids_with_a_free_name_and_column_are_dumped() {
         ("(c0, rowid, _rowid_, oid)".to_owned(), false),
     ] {
         let fixture = Fixture::new(&format!(
-            "CREATE TABLE t{definition}; INSERT INTO t(c0) VALUES(1); ANALYZE"
+            "CREATE TABLE t{definition}; INSERT INTO t(c0) VALUES(1), (2); DELETE FROM t WHERE c0 = 1; ANALYZE"
         ));
-        let plain = fixture.dump(&["t"]);
-        assert!(plain.contains("INSERT INTO \"t\" VALUES(1"), "{definition}");
-        let create = "CREATE VIRTUAL TABLE f USING fts5(a)";
-        fixture.writer.execute_batch(create).unwrap();
-        assert_eq!(fixture.dump(&["t"]) != plain, is_dumped, "{definition}");
+        assert_eq!(
+            fixture.dump(&["t"]).contains(",rowid) VALUES("),
+            is_dumped,
+            "{definition}"
+        );
         assert!(fixture.dump(&[]).contains("INSERT INTO \"sqlite_stat1\" VALUES("));
         assert_same_rows(&fixture, &fixture.dump_and_restore(), "SELECT c0 FROM t");
     }
@@ -407,6 +407,35 @@ fn selected_virtual_table_is_dumped_with_its_shadow_tables() {
     let restored = Connection::open(&path).unwrap();
     assert_same_rows(&fixture, &restored, "SELECT rowid, * FROM notes('cat')");
     assert_same_rows(&fixture, &restored, "SELECT * FROM area");
+}
+
+#[test]
+fn selected_virtual_table_brings_no_other_tables_with_its_prefix() {
+    let fixture = Fixture::new(
+        "CREATE VIRTUAL TABLE notes USING fts5(a); CREATE TABLE notes_private(a);
+         CREATE VIRTUAL TABLE notes_old USING fts5(a);
+         CREATE VIRTUAL TABLE terms USING fts5vocab(notes, row); CREATE TABLE terms_private(a)",
+    );
+    let dump = fixture.dump(&["notes", "terms"]);
+    assert!(dump.contains("notes_data"), "{dump}");
+    assert!(!dump.contains("private") && !dump.contains("notes_old"), "{dump}");
+}
+
+#[test]
+fn hidden_rowids_and_header_fields_round_trip() {
+    let fixture = Fixture::new(
+        "PRAGMA user_version=7; PRAGMA application_id=-8; CREATE TABLE t(a);
+         INSERT INTO t(rowid, a) VALUES(-9223372036854775808, 'a'), (-2, 'b'), (-1, 'c'), (0, 'd'), (1, 'e'), (3, 'f'),
+           (4, 'g'), (9223372036854775807, 'h')",
+    );
+    let dump = fixture.dump(&[]);
+    assert_eq!(dump.matches("rowid").count(), 4, "{dump}");
+    let restored = Connection::open_in_memory().unwrap();
+    restored.execute_batch(&dump).unwrap();
+    for sql in ["SELECT rowid, a FROM t", "PRAGMA user_version", "PRAGMA application_id"] {
+        assert_same_rows(&fixture, &restored, sql);
+    }
+    assert!(!fixture.dump(&["t"]).contains("user_version"));
 }
 
 #[test]
