@@ -73,7 +73,8 @@ export class NodeSet {
   async exchange(url: string, path: string, init: RequestInit): Promise<Reply> {
     // Browsers and workerd reject a call of their `fetch` as a method of another object.
     const { fetch } = this
-    const response = await fetch(url + path, { ...init, redirect: 'manual' })
+    // Next.js would otherwise cache even the response to a POST.
+    const response = await fetch(url + path, { ...init, redirect: 'manual', cache: 'no-store' })
     const { status, headers } = response
     // The request has been sent, so this error must not count as a control-flow error.
     const body = await response.text().catch((cause) => {

@@ -41,15 +41,24 @@ export class PrismaQuorlite extends PrismaLibSql {
 /**
  * Converts the integers in the results of `target` to numbers, except in a column where that would lose digits. Prisma
  * would otherwise return other types than with its own adapter, e.g. a `bigint` for the `count(*)` of a raw query.
+ * Throws if Prisma, which gives each column one type, would truncate a float.
  */
 function narrowIntegers<T extends Executor>(target: T): T {
   const execute = target.execute.bind(target)
   const isWide = (value: unknown) => typeof value === 'bigint' && !Number.isSafeInteger(Number(value))
+  const isFraction = (value: unknown) => typeof value === 'number' && !Number.isSafeInteger(value)
   target.execute = async (...args) => {
     const result = await execute(...args)
     const rows = result.rows.map((row) => Array.from(row))
     for (const [column, type] of result.columnTypes.entries()) {
-      if (rows.some((row) => isWide(row[column]))) {
+      const hasWideInteger = rows.some((row) => isWide(row[column]))
+      const isReadAsInteger = /INT/i.test(type) || (hasWideInteger && !/DECIMAL/i.test(type))
+      if (isReadAsInteger && rows.some((row) => isFraction(row[column]))) {
+        throw new TypeError(
+          `Prisma cannot read column ${result.columns[column]} exactly, because it mixes integers and floats; cast it to TEXT`,
+        )
+      }
+      if (hasWideInteger) {
         // A raw query would round the values of an INTEGER column.
         if (/INT/i.test(type)) result.columnTypes[column] = 'BIGINT'
         continue

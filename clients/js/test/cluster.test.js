@@ -265,6 +265,7 @@ test('QUORLITE_URL lists the nodes, and the returned url leads to none of them',
   const { url, fetch } = cluster('https://db1:4001,https://db2:4001', { consistency: 'weak', fetch: send })
   assert.equal(url, 'https://pass-the-fetch-of-cluster.invalid/')
   await fetch(`${url}v2/pipeline`, { method: 'POST', body: '{}' })
+  assert.ok(send.mock.calls.every((call) => call.arguments[1].cache === 'no-store'))
   assert.deepEqual(
     send.mock.calls.slice(0, 3).map((call) => call.arguments[0]),
     ['https://db1:4001/version', 'https://db2:4001/version', 'https://db2:4001/v2/pipeline?level=weak'],

@@ -160,6 +160,15 @@ test('Prisma reads 64-bit integers, and keeps the types of other values', async 
   ])
 })
 
+test('Prisma throws instead of truncating a float in a column of integers', async (t) => {
+  const { db } = orms.prisma((await startDatabase(t)).configure())
+  await db.$executeRaw`CREATE TABLE mixed AS SELECT CAST(1 AS INTEGER) AS n`
+  await db.$executeRaw`INSERT INTO mixed VALUES(1.5)`
+  await assert.rejects(db.$queryRaw`SELECT n FROM mixed`, /mixes integers and floats/)
+  await assert.rejects(db.$queryRaw`SELECT 1 << 60 AS n UNION ALL SELECT 1.5`, /mixes integers and floats/)
+  assert.deepEqual(await db.$queryRaw`SELECT 1 AS n UNION ALL SELECT 1.5`, [{ n: 1 }, { n: 1.5 }])
+})
+
 test('four Prisma clients increment one row without retries', async (t) => {
   const database = await startDatabase(t)
   await Promise.all(
