@@ -63,6 +63,7 @@ mod timestamp;
 #[cfg(test)]
 mod tests;
 
+pub use sqlite::transfer::table_restore::TableSelection;
 pub use sqlite::undo::UndoOptions;
 
 pub use crate::auto_restore::Restore;

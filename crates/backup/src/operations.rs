@@ -32,6 +32,7 @@ use service::{
     authorize,
 };
 use sqlite::QueryCancelToken;
+use sqlite::transfer::table_restore::TableSelection;
 use store::Node;
 use store::events::{Event, EventKind};
 use store::history::RestoreRecord;
@@ -86,10 +87,8 @@ const INCONCLUSIVE_REASONS: [RejectionReason; 3] = [
 /// The tables to restore, and the point in time.
 #[derive(Clone, Debug)]
 pub struct TableRestoreRequest {
-    /// The names of the tables.
-    pub tables: Vec<String>,
-    /// If not empty, the tables are left alone, and copies with this suffix are created.
-    pub suffix: String,
+    /// The tables.
+    pub tables: TableSelection,
     /// The past state.
     pub state: RestoreRequest,
     /// Whether to only report what would change.
@@ -648,7 +647,11 @@ impl Backups {
         }
         authorize(caller, Permission::Load)?;
         let result = self.run_table_restore(caller, request, progress).await;
-        let action = format!("restore tables {} to {}", request.tables.join(", "), request.state.at);
+        let action = format!(
+            "restore tables {} to {}",
+            request.tables.names.join(", "),
+            request.state.at
+        );
         audit(self.service.access(), caller, &action, &result);
         result
     }
@@ -674,7 +677,7 @@ impl Backups {
             let past: RecoveredDatabase = past;
             let _resources = resources;
             let archive = node.archive();
-            let restore = archive.prepare_table_restore(&past.replay, &request.tables, &request.suffix, &token)?;
+            let restore = archive.prepare_table_restore(&past.replay, &request.tables, &token)?;
             let script = (!request.is_preview).then(|| restore.write_script(&past.replay, &token));
             let script = script.transpose().map_err(|error| past.scratch.explain_error(error))?;
             Ok::<_, Error>((restore.plan().clone(), script))

@@ -245,8 +245,8 @@ impl From<store::Error> for Error {
             E::Sqlite(missing @ sqlite::Error::NoSuchTable { .. }) => {
                 return Self::new(FailureKind::NoSuchTable, missing.to_string());
             }
-            E::Sqlite(exists @ sqlite::Error::CopyExists(_)) => {
-                return Self::new(FailureKind::Rejected, exists.to_string());
+            E::Sqlite(refusal @ (sqlite::Error::CopyExists(_) | sqlite::Error::RestoreRefused(_))) => {
+                return Self::new(FailureKind::Rejected, refusal.to_string());
             }
             E::Sqlite(invalid @ sqlite::Error::InvalidDatabase(_)) => {
                 return Self::new(FailureKind::InvalidDatabase, invalid.to_string());

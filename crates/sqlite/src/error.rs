@@ -157,6 +157,9 @@ pub enum Error {
     /// A table restore cannot create the copy with this name.
     #[error("{0} already exists; drop it, or choose another suffix")]
     CopyExists(String),
+    /// The tables cannot be restored for this reason.
+    #[error("{0}")]
+    RestoreRefused(String),
     /// The selected entries cannot be undone for this reason.
     #[error("{0}")]
     UndoRefused(String),
@@ -239,6 +242,7 @@ impl Error {
             | Self::InvalidDatabase(_)
             | Self::LoadInProgress
             | Self::CopyExists(_)
+            | Self::RestoreRefused(_)
             | Self::UndoRefused(_)
             | Self::Interrupted => false,
         }
@@ -271,6 +275,7 @@ impl Error {
             | Self::InvalidDatabase(_)
             | Self::LoadInProgress
             | Self::CopyExists(_)
+            | Self::RestoreRefused(_)
             | Self::UndoRefused(_)
             | Self::Interrupted => false,
         }
@@ -322,6 +327,7 @@ impl Error {
             | Self::InvalidDatabase(_)
             | Self::LoadInProgress
             | Self::CopyExists(_)
+            | Self::RestoreRefused(_)
             | Self::UndoRefused(_)
             | Self::Interrupted => false,
         }

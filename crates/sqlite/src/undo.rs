@@ -25,6 +25,7 @@ mod schema;
 mod script;
 mod staging;
 mod triggers;
+mod unmatched;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -32,8 +33,8 @@ use std::fmt::Display;
 use common::responses::undo::{ConflictGroup, ConflictKind, ConflictRow, SelectedEntry, UndoDetail, UndoReport};
 
 use crate::error::Error;
-use crate::schema::identifier::quote_identifier;
-use crate::schema::objects::{MIGRATIONS_TABLE, ObjectKind, SchemaObject, find_content_table};
+use crate::schema::maintenance::advise_of_excepted_table;
+use crate::schema::objects::{MIGRATIONS_TABLE, ObjectKind};
 use crate::storage::disk::TemporaryFile;
 use crate::undo::history::{History, read_schema, refuse};
 use crate::undo::recording::{record_changes, take_recorded_changes, take_recorded_writes};
@@ -157,7 +158,8 @@ impl Undo {
             .add_selected_entry(writer, index, effect, writes, excepted)?;
         self.entries.push(entry);
         // DDL is reported first, because dropping a virtual table also counts as a write, for which --except does not help.
-        direct_writes
+        self.history.directly_written.extend(direct_writes?);
+        Ok(())
     }
 
     fn check_selection(&self) -> Result<(), Error> {
@@ -238,6 +240,7 @@ impl Undo {
                 table.rows_renumbered = 0;
             }
         }
+        self.history.unmatched.report_to(&mut report);
         self.add_advice(&script, &mut report);
         advise_of_new_ids(&self.history.schema, &renumbered, &mut report);
         if report.required_flag.is_some() {
@@ -297,6 +300,7 @@ impl Undo {
         if self.phase != Phase::Applied {
             return refuse("the undo had no effect on the private copy");
         }
+        self.history.unmatched.report_to(report);
         append_missing(&mut report.warnings, &self.late_advice.warnings);
         append_missing(&mut report.notes, &self.late_advice.notes);
         let skipped = self.group_conflicts(&[Some(RaceOutcome::Skipped)], |row| sink(UndoDetail::Skipped(row)))?;
@@ -400,9 +404,17 @@ impl Undo {
                 "triggers update the virtual table {name}; values that they do not write are not restored"
             ));
         }
+        for name in &script.rebuilt {
+            report
+                .notes
+                .push(format!("the undo rebuilds the full-text index {name}"));
+        }
+        let objects = Vec::from_iter(&schema.objects);
         for name in &self.options.excepted {
             let table = schema.find_object(ObjectKind::VirtualTable, name);
-            report.notes.extend(table.map(advise_of_excepted_table));
+            report
+                .notes
+                .extend(table.map(|table| advise_of_excepted_table(&objects, table)));
         }
         if self.history.has_migration {
             report.notes.push(format!(
@@ -447,18 +459,6 @@ pub fn advise_manual_repair(reason: &str, first_entry: impl Display) -> String {
         "{reason}; to repair rows by hand, copy them with quorlite restore tables TABLE --before {first_entry} \
          --suffix _old"
     )
-}
-
-/// Returns the note for a virtual table that the undo leaves alone.
-fn advise_of_excepted_table(table: &SchemaObject) -> String {
-    // The `rebuild` command does not help a table that stores its own content, because it indexes only that content.
-    let remedy = if find_content_table(&table.sql).is_some_and(|content| !content.is_empty()) {
-        let quoted = quote_identifier(&table.name);
-        format!("rebuild it with INSERT INTO {quoted}({quoted}) VALUES('rebuild')")
-    } else {
-        "if it is an index, update its rows; see docs/operations/undo.md#repair-a-full-text-index".to_owned()
-    };
-    format!("the virtual table {} is left alone; {remedy}", table.name)
 }
 
 /// Reports the tables among `renumbered` whose new IDs no foreign key follows.

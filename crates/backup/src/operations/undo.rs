@@ -42,6 +42,9 @@ const MISMATCH_ADVICE: &str = "an undo cannot skip that entry; to repair rows by
 const SUSPECT_REASON: &str =
     "an undo cannot start from a suspect backup, whose database was corrupt, had diverged or was resynced";
 
+const UNCONFIRMED_MESSAGE: &str = "the undo can bring back what later statements were meant to delete or change, because \
+    they matched no rows; check them, and confirm the undo with --yes, or with the confirm parameter of the HTTP API";
+
 /// The entries to undo, and how.
 #[derive(Clone, Debug)]
 pub struct UndoRequest {
@@ -49,6 +52,8 @@ pub struct UndoRequest {
     pub entries: Vec<String>,
     /// How to treat conflicts.
     pub options: UndoOptions,
+    /// Whether to continue despite [`UndoReport::unmatched_statements`].
+    pub is_confirmed: bool,
 }
 
 /// A private copy that has reached the present, and the plan that was made on it.
@@ -89,13 +94,26 @@ impl Backups {
         details: mpsc::Sender<UndoDetail>,
     ) -> Result<UndoReport, Error> {
         authorize(caller, Permission::Load)?;
-        let result = self.commit_undo(caller, request, progress, details.clone()).await;
+        let mut unconfirmed = Vec::new();
+        let committing = async {
+            let mut planned = self.plan_undo(caller, request, progress).await?;
+            if planned.script.is_some() && !request.is_confirmed && !planned.report.unmatched_statements.is_empty() {
+                unconfirmed.append(&mut planned.report.unmatched_statements);
+                return Err(reject(UNCONFIRMED_MESSAGE));
+            }
+            self.commit_undo(caller, planned, progress, details.clone()).await
+        };
+        let result = committing.await;
         audit(
             self.service.access(),
             caller,
             &format!("undo entry {}", request.entries.join(", ")),
             &result,
         );
+        if !unconfirmed.is_empty() {
+            // The statements can contain secrets, so the audit log omits them.
+            return Err(reject(format!("{UNCONFIRMED_MESSAGE}: {}", unconfirmed.join("; "))));
+        }
         let (planned, index) = result?;
         let mut report = UndoReport {
             index: Some(index),
@@ -128,15 +146,14 @@ impl Backups {
         Ok(report)
     }
 
-    /// Plans and loads the script. Also returns the log index of the undo.
-    async fn commit_undo(
+    /// Loads the script. Also returns the log index of the undo.
+    async fn commit_undo<'b>(
         &self,
         caller: &Caller,
-        request: &UndoRequest,
+        mut planned: PlannedUndo<'b>,
         progress: &Progress,
         details: mpsc::Sender<UndoDetail>,
-    ) -> Result<(PlannedUndo<'_>, u64), Error> {
-        let mut planned = self.plan_undo(caller, request, progress).await?;
+    ) -> Result<(PlannedUndo<'b>, u64), Error> {
         let Some(script) = planned.script.take() else {
             return Err(reject(planned.report.describe_refusal().unwrap_or_default()));
         };

@@ -20,6 +20,10 @@ pub struct UndoReport {
     /// The flag that helps, if the conflicts prevent the undo. Only a preview can have one.
     #[serde(deserialize_with = "Option::deserialize")]
     pub required_flag: Option<String>,
+    /// The later DELETE and UPDATE statements that matched no rows in the reverted tables, e.g. `entry 7: DELETE …`. If
+    /// there are any, the undo must be confirmed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unmatched_statements: Vec<String>,
     /// Problems that need attention after the undo.
     pub warnings: Vec<String>,
     /// Consequences that are usually intended.

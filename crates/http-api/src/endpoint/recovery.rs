@@ -17,7 +17,7 @@
 use std::time::Duration;
 
 use backup::reports::{Detail, Progress, SearchRequest};
-use backup::{Backups, TableRestoreRequest, UndoOptions, UndoRequest};
+use backup::{Backups, TableRestoreRequest, TableSelection, UndoOptions, UndoRequest};
 use bytes::Bytes;
 use common::responses::recovery::{RetiredHistory, TakenBackup};
 use common::responses::task::TaskLine;
@@ -163,12 +163,15 @@ async fn restore_backup(request: &mut ApiRequest, backups: &Backups) -> HandlerR
 
 async fn restore_tables(request: &mut ApiRequest, backups: &Backups) -> HandlerResult {
     let restore = TableRestoreRequest {
-        tables: parse_tables(&request.params),
-        suffix: read_text(request, "suffix"),
+        tables: TableSelection {
+            names: parse_tables(&request.params),
+            suffix: read_text(request, "suffix"),
+            excepted: split_names(&read_text(request, "except")),
+        },
         state: parse_restore_request(&request.params),
         is_preview: GET.contains(&request.method),
     };
-    if restore.tables.is_empty() || restore.state.at.is_empty() {
+    if restore.tables.names.is_empty() || restore.state.at.is_empty() {
         let text = "the tables and at parameters are required, e.g. ?tables=customers,orders&at=48212";
         return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, text).into());
     }
@@ -188,6 +191,7 @@ async fn undo_entries(request: &mut ApiRequest, backups: &Backups) -> HandlerRes
             skips_conflicts: request.params.has_flag("skip_conflicts"),
             excepted: split_names(&read_text(request, "except")),
         },
+        is_confirmed: request.params.has_flag("confirm"),
     };
     if !(1..=UNDO_ENTRIES_MAX).contains(&undo.entries.len()) {
         let text =

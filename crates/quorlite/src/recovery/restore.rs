@@ -82,6 +82,9 @@ struct TablesArguments {
     /// Leave the tables alone, and create copies with this suffix, e.g. _old, without triggers or foreign keys.
     #[arg(long, value_parser = clap::builder::NonEmptyStringValueParser::new())]
     suffix: Option<String>,
+    /// Leave this virtual table alone, even if it becomes out of date; can be repeated.
+    #[arg(long, value_name = "TABLE", value_parser = parse_table_name, conflicts_with = "suffix")]
+    except: Vec<String>,
     /// Only show what would change.
     #[arg(long)]
     dry_run: bool,
@@ -179,11 +182,13 @@ fn restore_backup(client: &ApiClient, arguments: &BackupArguments) -> anyhow::Re
 
 fn restore_tables(client: &ApiClient, arguments: &TablesArguments) -> anyhow::Result<Report> {
     let tables = arguments.tables.join(",");
+    let excepted = arguments.except.join(",");
     let build_request = |at: Option<&str>| {
         let parameters = [
             ("tables", Some(tables.as_str())),
             ("at", at),
             ("suffix", arguments.suffix.as_deref()),
+            ("except", (!excepted.is_empty()).then_some(excepted.as_str())),
             ("history", arguments.history.as_deref()),
             ("force", arguments.force.then_some("")),
         ];

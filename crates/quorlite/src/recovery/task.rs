@@ -19,6 +19,11 @@ pub struct ConfirmationArguments {
 }
 
 impl ConfirmationArguments {
+    /// Returns whether the user has confirmed in advance.
+    pub fn is_given(&self) -> bool {
+        self.yes
+    }
+
     pub fn is_needed(&self) -> bool {
         !self.yes && io::stdin().is_terminal()
     }

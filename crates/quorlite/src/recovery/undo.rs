@@ -24,7 +24,8 @@ use crate::report::{CommonArguments, OutcomeUnknown, Received, Report, format_ti
 #[derive(clap::Args)]
 #[command(
     after_help = "An undo is atomic, and requires log archiving. If standard input is a terminal, the command shows a
-preview and prompts for confirmation. Otherwise, several entries require --yes or --skip-conflicts.
+preview and prompts for confirmation. Otherwise, several entries require --yes or --skip-conflicts,
+and later statements that matched no rows require --yes.
 While writes are paused, all voters must be up to date and run the same version of SQLite.
 Exit status: 0 on success, 1 if nothing was changed, 2 for invalid arguments, 3 if rows were skipped or
 need to be checked, 4 if it is unknown whether the undo took effect."
@@ -111,6 +112,7 @@ fn undo_entries(client: &ApiClient, arguments: &UndoArguments) -> anyhow::Result
         ("except", (!excepted.is_empty()).then_some(excepted.as_str())),
     ];
     let path = build_path("quorlite/undo", &parameters);
+    let mut is_confirmed = arguments.confirmation.is_given();
     let mut confirmed = Vec::new();
     if arguments.dry_run || arguments.confirmation.is_needed() {
         let mut preview: Received<UndoReport> = run_task(client, TaskKind::Preview, &path)?;
@@ -138,12 +140,14 @@ fn undo_entries(client: &ApiClient, arguments: &UndoArguments) -> anyhow::Result
         arguments
             .confirmation
             .confirm(&format!("Undo {writes} at {}?", client.url()))?;
+        is_confirmed = !preview.unmatched_statements.is_empty();
         // The result has no samples.
         for table in &mut preview.parsed.tables {
             table.samples.clear();
         }
         confirmed = format_plan(&preview);
     }
+    let path = if is_confirmed { path + "&confirm" } else { path };
     client.catch_interrupts();
     let output = commit_undo(client, &path, arguments.skip_conflicts.as_deref())?;
     let mut lines = format_plan(&output.report);
@@ -278,5 +282,7 @@ fn format_plan(report: &UndoReport) -> Vec<String> {
 }
 
 fn format_warnings(report: &UndoReport) -> Vec<String> {
-    Vec::from_iter(report.warnings.iter().map(|warning| format!("warning: {warning}")))
+    let unmatched = report.unmatched_statements.iter();
+    let unmatched = unmatched.map(|statement| format!("no rows matched in {statement}").replace(['\n', '\r'], " "));
+    Vec::from_iter(unmatched.chain(report.warnings.iter().map(|warning| format!("warning: {warning}"))))
 }

@@ -19,6 +19,7 @@
 //! SQLite deletes rows one by one instead of truncating a table, which changes the
 //! [row hash](crate::callbacks::row_hash) and can leave a different page layout.
 
+use std::borrow::Cow;
 use std::collections::{BTreeSet, HashMap};
 use std::io::Read;
 use std::ops::Range;
@@ -30,8 +31,9 @@ use std::{io, iter, mem};
 
 use parking_lot::Mutex;
 use prost::Message;
-use protocol::changes::{ChangeGroup, ChangeKind, ChangeRef, ChangedTable};
+use protocol::changes::{Change, ChangeGroup, ChangeKind, ChangeRef, ChangedTable};
 use protocol::fault;
+use protocol::rows::CellRef;
 
 use crate::schema::fts5_layout::Fts5Tables;
 use crate::storage::disk;
@@ -139,6 +141,18 @@ impl RowChanges {
                 trigger: trigger.map(str::to_owned),
             });
         }
+    }
+
+    /// Records that `sql`, which is a DELETE or an UPDATE of `table`, has matched no rows. It is buffered like a change,
+    /// so that a rollback discards it; see [`read_unmatched_table`].
+    pub(crate) fn record_unmatched(&self, table: &str, sql: &str) {
+        assert!(self.is_recording(), "the change feed would show the statement as a row");
+        self.captured.lock().append(&ChangeRef {
+            kind: ChangeKind::Update,
+            sql,
+            after: &[CellRef::Text(table.as_bytes())],
+            ..ChangeRef::default()
+        });
     }
 
     pub(crate) fn take_writes(&self) -> BTreeSet<TableWrite> {
@@ -293,6 +307,14 @@ impl RowChanges {
             return Ok(());
         }
         self.captured.lock().drain_groups(index, clock_us, on_group)
+    }
+}
+
+/// Returns the table if `change` is from [`RowChanges::record_unmatched`]. No other row change has SQL.
+pub(crate) fn read_unmatched_table(change: &Change) -> Option<Cow<'_, str>> {
+    match change.after.first()?.into() {
+        CellRef::Text(table) if !change.sql.is_empty() => Some(String::from_utf8_lossy(table)),
+        _ => None,
     }
 }
 

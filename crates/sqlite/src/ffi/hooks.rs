@@ -193,6 +193,10 @@ unsafe extern "C" fn on_preupdate(
         }
         // Hash the row first, because capture converts its text to UTF-8.
         let mut row_hash = context.row_hash.lock();
+        // A full-text table can truncate its content on the leader, but deletes row by row while an undo records it.
+        if operation == ffi::SQLITE_DELETE && context.row_changes.is_recording() && table.ends_with(b"_content") {
+            row_hash.finish();
+        }
         if row_hash.covers(table) {
             hash_row(db, &mut row_hash, operation, table, old_row_id, new_row_id);
         }

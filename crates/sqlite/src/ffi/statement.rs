@@ -586,6 +586,18 @@ impl<'a> Execution<'a> {
         Err(self.raw.last_error(code))
     }
 
+    /// Returns the statement's text.
+    pub(crate) fn sql(&self) -> String {
+        // SAFETY: the statement is alive, and owns its text.
+        unsafe { copy_c_string(ffi::sqlite3_sql(self.raw.pointer())) }
+    }
+
+    /// Returns the statement's text with the bound values as literals, or nothing if that text would be too large.
+    pub(crate) fn expanded_sql(&self) -> String {
+        // SAFETY: the statement is alive, and so are its bound values. The caller owns the result.
+        unsafe { connection::take_string(ffi::sqlite3_expanded_sql(self.raw.pointer())) }
+    }
+
     /// Returns one line for each instruction that [`Self::step`] would use with the bound values, or nothing if the
     /// statement no longer compiles. The format is only meant for comparing connections in tests.
     pub(crate) fn describe_bytecode(&mut self) -> String {

@@ -8,6 +8,7 @@
 //!  CREATE TABLE customers(…)
 //!  INSERT … VALUES(?, ?)               once per row, with the stored values as parameters
 //!  CREATE INDEX …,  CREATE TRIGGER …
+//!  INSERT INTO search(search) VALUES('rebuild')     for each full-text index whose external content is restored
 //! ```
 //!
 //! The script is loaded like a SQL dump, and is therefore atomic. It runs no foreign key action, because enforcement is
@@ -40,6 +41,7 @@ use crate::limits::accounting;
 use crate::read::monitor::QueryCancelToken;
 use crate::read::snapshot::{SnapshotGuard, SnapshotLimits};
 use crate::schema::identifier::quote_identifier;
+use crate::schema::maintenance::format_rebuild;
 use crate::schema::objects::{
     MIGRATIONS_TABLE, ObjectKind, SELECT_COLUMNS, SELECT_PRIMARY_KEY, SELECT_STORED_COLUMNS, TableList, contains_name,
     find_rowid_name, list_objects, query_names, query_rows, quote_string, read_encoding,
@@ -79,6 +81,17 @@ const SELECT_INDEX_COLUMNS: &str = "SELECT name, coll FROM pragma_index_xinfo(?1
 const SELECT_INTERNAL_TABLE: &str = "SELECT name FROM main.sqlite_schema WHERE name=?1";
 const SELECT_STATISTICS: &str = "SELECT tbl FROM main.sqlite_stat1 WHERE tbl=?1 COLLATE NOCASE";
 
+/// What a user wants to restore.
+#[derive(Clone, Debug, Default)]
+pub struct TableSelection {
+    /// The names of the tables.
+    pub names: Vec<String>,
+    /// If not empty, the tables are left alone, and copies with this suffix are created.
+    pub suffix: String,
+    /// The virtual tables to leave alone, even if they become stale.
+    pub excepted: Vec<String>,
+}
+
 /// The comparison of the current database with a past state, for the tables that a user wants to restore.
 pub struct TableRestore {
     /// What the restore changes, as of the time of the comparison.
@@ -92,22 +105,26 @@ pub struct TableRestore {
 }
 
 impl TableRestore {
-    /// Compares `current` with the database file at `past`. Blocks while it reads the tables `names` and the tables
-    /// that are related to them by foreign keys. If `suffix` is not empty, plans copies with that suffix instead.
+    /// Compares `current` with the database file at `past`. Blocks while it reads the selected tables and the
+    /// tables that are related to them by foreign keys.
     ///
     /// # Errors
     ///
     /// Returns [`Error::NoSuchTable`] unless each name is an ordinary table in the past state, and is an ordinary table
-    /// or unused in the current state.
+    /// or unused in the current state. Returns [`Error::RestoreRefused`] if a virtual table would become stale.
     pub fn prepare(
         current: &Generation,
         options: &DatabaseOptions,
         clock: MonotonicClock,
         limits: SnapshotLimits,
         past: &Path,
-        names: &[String],
-        suffix: &str,
+        selection: &TableSelection,
     ) -> Result<Self, Error> {
+        let TableSelection {
+            names,
+            suffix,
+            excepted,
+        } = selection;
         let cancel = limits.cancel.clone();
         let snapshot = SnapshotGuard::take(current, options, clock, limits)?;
         let connection = snapshot.connection();
@@ -126,13 +143,21 @@ impl TableRestore {
                 });
             }
             comparison.select_tables(names)?;
-            let (prologue, epilogue) = comparison.build_statements().map_err(convert)?;
+            let (prologue, mut epilogue) = comparison.build_statements().map_err(convert)?;
             let mut plan = comparison.build_plan().map_err(convert)?;
             let restored: Vec<String> = plan.tables.iter().map(|table| table.name.clone()).collect();
             let current_objects = list_objects(connection, CURRENT).map_err(convert)?;
             let past_objects = list_objects(connection, PAST).map_err(convert)?;
             let has_all_past_rows = |name: &str| comparison.has_all_past_rows(name).map_err(convert);
-            let report = check_schema(options, &current_objects, &past_objects, &restored, has_all_past_rows)?;
+            let report = check_schema(
+                options,
+                &current_objects,
+                &past_objects,
+                &restored,
+                excepted,
+                has_all_past_rows,
+            )?;
+            epilogue.extend(report.rebuilt.iter().map(|name| format_rebuild(name)));
             plan.warnings.extend(report.warnings);
             let history_warning = comparison.check_migration_history(&plan.tables).map_err(convert)?;
             plan.warnings.extend(history_warning);

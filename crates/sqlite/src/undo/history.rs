@@ -9,9 +9,10 @@ use crate::callbacks::row_changes::TableWrite;
 use crate::error::Error;
 use crate::schema::objects::{MIGRATIONS_TABLE, SchemaObject, contains_name, list_objects};
 use crate::undo::journal::{Event, Journal, Period};
-use crate::undo::recording::{restart_recording, take_recorded_changes};
+use crate::undo::recording::{restart_recording, take_recorded_changes, take_recording};
 use crate::undo::row::{Operation, RaceOutcome, RowChange, read_rowid};
 use crate::undo::schema::{KeyKind, Schema, Table, list_definitions};
+use crate::undo::unmatched::UnmatchedStatements;
 use crate::write::writer::DatabaseWriter;
 
 /// What an applied entry did, apart from its row changes.
@@ -69,6 +70,9 @@ pub(super) struct History {
     /// The tables whose later changes are all in the journal. After the last selected entry, these are only the guarded
     /// tables, and children that were not redefined.
     pub tracked: BTreeSet<String>,
+    /// The full-text indexes to rebuild, because the selected entries have written them directly.
+    pub directly_written: BTreeSet<String>,
+    pub unmatched: UnmatchedStatements,
     /// The index of the last VACUUM.
     pub vacuum_index: Option<u64>,
     /// The last entry that can affect the undo.
@@ -90,6 +94,8 @@ impl History {
             changed: BTreeSet::new(),
             guarded: BTreeSet::new(),
             tracked: BTreeSet::new(),
+            directly_written: BTreeSet::new(),
+            unmatched: UnmatchedStatements::default(),
             vacuum_index: None,
             last_relevant_index: 0,
         })
@@ -298,7 +304,14 @@ impl History {
         self.add_effect(index, effect)?;
         let mut checksum = None::<u128>;
         let mut has_ddl = false;
-        take_recorded_changes(writer, |name, change| {
+        let add_unmatched = |name: &str, sql: &str| {
+            let is_affected = self.changed.iter().any(|changed| changed.eq_ignore_ascii_case(name));
+            // The script of another undo has statements for rows that it skips.
+            if is_affected && !matches!(effect, EntryEffect::Undo(_)) {
+                self.unmatched.add(index, sql);
+            }
+        };
+        take_recording(writer, add_unmatched, |name, change| {
             match change.kind() {
                 ChangeKind::Schema => has_ddl = true,
                 // A table that was dropped and created again can have the same definition, but has other rows.

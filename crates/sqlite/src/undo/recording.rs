@@ -1,7 +1,8 @@
 //! Records exactly what entries change in a private copy of the database, for an undo.
 //!
-//! Recording differs from the capture for the change feed in three ways: text keeps its stored bytes, the changes
-//! remain available after the commit, and the authorizer notes which tables each statement and trigger writes.
+//! Recording differs from the capture for the change feed in four ways: text keeps its stored bytes, the changes
+//! remain available after the commit, they include the statements that matched no rows, and the authorizer notes which
+//! tables each statement and trigger writes.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -12,7 +13,7 @@ use prost::Message as _;
 use protocol::changes::{Change, ChangeGroup};
 use sql_syntax::Setting;
 
-use crate::callbacks::row_changes::{RowChanges, TableWrite};
+use crate::callbacks::row_changes::{RowChanges, TableWrite, read_unmatched_table};
 use crate::error::Error;
 use crate::ffi::statement::SqlError;
 use crate::write::writer::DatabaseWriter;
@@ -37,6 +38,16 @@ pub(super) fn restart_recording(writer: &mut DatabaseWriter) {
 /// Passes each change that was committed since the last call to `visit`, with the name of its table.
 pub(super) fn take_recorded_changes(
     writer: &DatabaseWriter,
+    visit: impl FnMut(&str, Change) -> Result<(), Error>,
+) -> Result<(), Error> {
+    take_recording(writer, |_, _| {}, visit)
+}
+
+/// Like [`take_recorded_changes`], and passes the table and the SQL of each DELETE or UPDATE that matched no rows to
+/// `visit_unmatched`.
+pub(super) fn take_recording(
+    writer: &DatabaseWriter,
+    mut visit_unmatched: impl FnMut(&str, &str),
     mut visit: impl FnMut(&str, Change) -> Result<(), Error>,
 ) -> Result<(), Error> {
     let drained = row_changes(writer).drain_recorded(|mut encoded| {
@@ -44,6 +55,10 @@ pub(super) fn take_recorded_changes(
         encoded.read_to_end(&mut bytes)?;
         let group = ChangeGroup::decode(Bytes::from(bytes)).map_err(io::Error::other)?;
         for change in group.changes {
+            if let Some(table) = read_unmatched_table(&change) {
+                visit_unmatched(&table, &change.sql);
+                continue;
+            }
             let table = group.tables.get(change.table as usize);
             visit(table.map_or("", |table| &table.name), change).map_err(io::Error::other)?;
         }

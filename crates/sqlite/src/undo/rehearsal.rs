@@ -15,7 +15,7 @@ use crate::undo::row::{Operation, RaceOutcome, decode_conflict, read_rowid};
 use crate::undo::schema::{ColumnSet, KeyKind, Schema, Table};
 use crate::undo::script::{Script, Target, name_stage};
 use crate::undo::staging::{Purpose, write_script};
-use crate::undo::triggers::{TriggerRules, list_recomputed_tables};
+use crate::undo::triggers::{Obstacle, TriggerRules, list_recomputed_tables};
 use crate::write::script::ScriptOutcome;
 use crate::write::transaction::WriteTransaction;
 use crate::write::writer::DatabaseWriter;
@@ -44,11 +44,46 @@ pub(super) struct Rehearsal<'a> {
 impl Rehearsal<'_> {
     /// Builds the script for the present `schema`, which can have more child tables than the schema at the entry.
     pub fn build_script<'s>(&self, writer: &mut DatabaseWriter, schema: &'s Schema) -> Result<Script<'s>, Error> {
-        let rules = TriggerRules {
-            schema,
-            excepted: &self.options.excepted,
-            undone: &self.history.undone,
+        let mut rebuilt = self.history.directly_written.clone();
+        rebuilt.retain(|name| schema.is_virtual(name));
+        // A rebuild suspends the triggers of its table, so the others are classified again.
+        let targets = loop {
+            let excepted = Vec::from_iter(self.options.excepted.iter().chain(&rebuilt).cloned());
+            let rules = TriggerRules {
+                schema,
+                excepted: &excepted,
+                undone: &self.history.undone,
+            };
+            match self.describe_targets(writer, &rules) {
+                Ok(targets) => {
+                    rebuilt.extend(
+                        targets
+                            .iter()
+                            .flat_map(|target| rules.list_unmaintained_indexes(target)),
+                    );
+                    break targets;
+                }
+                Err(obstacle) => rebuilt.insert(obstacle.into_rebuild(schema)?),
+            };
         };
+        let script = Script::new(schema, targets, rebuilt);
+        for Target { table, .. } in &script.targets {
+            if script.define_stage_columns(table).len() > COLUMNS_MAX {
+                let name = &table.name;
+                return refuse(format!(
+                    "table {name} has too many columns for an undo; to leave that table alone, add --except {name}"
+                ));
+            }
+        }
+        Ok(script)
+    }
+
+    fn describe_targets<'s>(
+        &self,
+        writer: &mut DatabaseWriter,
+        rules: &TriggerRules<'s, '_>,
+    ) -> Result<Vec<Target<'s>>, Obstacle> {
+        let schema = rules.schema;
         let mut targets = Vec::new();
         for table in schema.sort_parents_first(&self.history.changed) {
             let mut target = self.describe_target(table)?;
@@ -63,16 +98,7 @@ impl Rehearsal<'_> {
             rules.classify(writer, &mut target)?;
             targets.push(target);
         }
-        let script = Script::new(schema, targets);
-        for Target { table, .. } in &script.targets {
-            if script.define_stage_columns(table).len() > COLUMNS_MAX {
-                let name = &table.name;
-                return refuse(format!(
-                    "table {name} has too many columns for an undo; to leave that table alone, add --except {name}"
-                ));
-            }
-        }
-        Ok(script)
+        Ok(targets)
     }
 
     fn describe_target<'s>(&self, table: &'s Table) -> Result<Target<'s>, Error> {

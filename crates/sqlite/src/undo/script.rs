@@ -120,14 +120,17 @@ pub(super) struct Script<'a> {
     pub schema: &'a Schema,
     /// Parents come first.
     pub targets: Vec<Target<'a>>,
+    /// The full-text indexes that are rebuilt after the rows have been reverted.
+    pub rebuilt: BTreeSet<String>,
     repointings: Vec<Repointing<'a>>,
 }
 
 impl<'a> Script<'a> {
-    pub fn new(schema: &'a Schema, targets: Vec<Target<'a>>) -> Self {
+    pub fn new(schema: &'a Schema, targets: Vec<Target<'a>>, rebuilt: BTreeSet<String>) -> Self {
         let mut script = Self {
             schema,
             targets,
+            rebuilt,
             repointings: Vec::new(),
         };
         let mut repointings = Vec::new();

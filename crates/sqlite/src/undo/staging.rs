@@ -7,6 +7,7 @@ use std::path::Path;
 use protocol::rows::CellRef;
 
 use crate::error::Error;
+use crate::schema::maintenance::format_rebuild;
 use crate::storage::disk::{FloorWriter, TemporaryFile, create_unlinked_file};
 use crate::undo::history::History;
 use crate::undo::journal::Event;
@@ -56,6 +57,10 @@ pub(super) fn write_script(
     write_statements(output, &script.revert_rows())?;
     if purpose != Purpose::Rehearsal {
         write_statements(output, &script.abort_on_conflict())?;
+        write_statements(
+            output,
+            &Vec::from_iter(script.rebuilt.iter().map(|name| format_rebuild(name))),
+        )?;
     }
     buffer.flush().map_err(to_error)?;
     drop(buffer);

@@ -2,14 +2,18 @@
 //!
 //! What a trigger wrote to an ordinary table, e.g. a counter, is among the captured rows, so running the opposite trigger
 //! would revert it twice. A virtual table, e.g. a full-text index, cannot be reverted as data, so its triggers must run.
+//! If they would not restore it, the undo rebuilds it from its external content, or is refused.
 
 use std::collections::BTreeSet;
+use std::slice;
 
 use sql_syntax::{is_one_of, unescape_name};
 
 use crate::callbacks::row_changes::TableWrite;
 use crate::error::Error;
-use crate::schema::objects::{ObjectKind, SchemaObject, contains_name};
+use crate::schema::maintenance::{Maintenance, can_rebuild, list_dependent_views, list_hiding_triggers};
+use crate::schema::objects::{ObjectKind, SchemaObject, contains_name, find_content_table};
+use crate::schema::trigger_steps::{StepEffect, list_steps};
 use crate::undo::history::{UndoneEntry, refuse};
 use crate::undo::recording::list_writes;
 use crate::undo::row::Operation;
@@ -17,29 +21,96 @@ use crate::undo::schema::{Schema, Table};
 use crate::undo::script::Target;
 use crate::write::writer::DatabaseWriter;
 
-pub(super) struct TriggerRules<'a> {
-    pub schema: &'a Schema,
+/// Why the triggers cannot be classified.
+pub(super) enum Obstacle {
+    /// The triggers would not restore the virtual `table`. `problem` is the start of a sentence about that table.
+    StaleTable {
+        problem: String,
+        table: String,
+    },
+    Failure(Error),
+}
+
+impl From<Error> for Obstacle {
+    fn from(error: Error) -> Self {
+        Self::Failure(error)
+    }
+}
+
+impl Obstacle {
+    /// Returns the virtual table whose rebuild removes this obstacle. Refuses the undo if there is none.
+    pub fn into_rebuild(self, schema: &Schema) -> Result<String, Error> {
+        match self {
+            Self::StaleTable { table, .. } if is_rebuildable(schema, &table) => Ok(table),
+            Self::StaleTable { problem, table } => refuse(format!(
+                "{problem} the virtual table {table}; to leave that table alone, add --except {table}"
+            )),
+            Self::Failure(error) => Err(error),
+        }
+    }
+}
+
+pub(super) struct TriggerRules<'s, 'a> {
+    pub schema: &'s Schema,
+    /// The tables that no trigger must maintain, because they are left alone or rebuilt.
     pub excepted: &'a [String],
     pub undone: &'a [UndoneEntry],
 }
 
-impl TriggerRules<'_> {
-    /// Refuses an entry that wrote a virtual table other than through the trigger of an ordinary table.
-    pub fn check_direct_writes(&self, index: u64, writes: &BTreeSet<TableWrite>) -> Result<(), Error> {
+impl TriggerRules<'_, '_> {
+    /// Returns the virtual tables to rebuild, because the entry wrote them other than through the trigger of an ordinary
+    /// table. Refuses if one of them cannot be rebuilt.
+    pub fn check_direct_writes(&self, index: u64, writes: &BTreeSet<TableWrite>) -> Result<Vec<String>, Error> {
+        let mut rebuilt = Vec::new();
         for TableWrite { table, trigger } in writes {
             let trigger = trigger
                 .as_ref()
                 .and_then(|name| self.schema.find_object(ObjectKind::Trigger, name));
             let owner = trigger.and_then(|trigger| self.schema.find_table(&trigger.table));
             if self.needs_triggers(table) && owner.is_none() {
-                return refuse_virtual(&format!("entry {index} wrote directly to"), table);
+                let obstacle = report_stale_table(format!("entry {index} wrote directly to"), table);
+                rebuilt.push(obstacle.into_rebuild(self.schema)?);
             }
         }
-        Ok(())
+        Ok(rebuilt)
+    }
+
+    /// Returns the full-text indexes to rebuild, because no trigger reports the reverted rows of `target` to them.
+    pub fn list_unmaintained_indexes(&self, target: &Target<'_>) -> Vec<String> {
+        let table = target.table;
+        let sources = list_dependent_views(&self.schema.objects, slice::from_ref(&table.name));
+        let mut unmaintained = Vec::new();
+        for index in self
+            .schema
+            .objects
+            .iter()
+            .filter(|object| self.needs_triggers(&object.name))
+        {
+            let Some(content) = find_content_table(&index.sql).filter(|content| contains_name(&sources, content))
+            else {
+                continue;
+            };
+            let mut updated = target.updated_columns.iter().map(|column| &table.columns[*column].name);
+            let is_update_visible = !content.eq_ignore_ascii_case(&table.name)
+                || updated.any(|name| {
+                    sql_syntax::tokenize(&index.sql).any(|token| unescape_name(token).eq_ignore_ascii_case(name))
+                });
+            let triggers = Maintenance::list(self.schema.list_triggers(table), &index.name);
+            let is_missed = |operation: &Operation| {
+                (*operation != Operation::Update || is_update_visible)
+                    && !triggers
+                        .iter()
+                        .any(|writer| find_event(writer.trigger) == Some(*operation))
+            };
+            if target.operations.iter().any(is_missed) && is_rebuildable(self.schema, &index.name) {
+                unmaintained.push(index.name.clone());
+            }
+        }
+        unmaintained
     }
 
     /// Decides about the triggers that reverting the rows of `target` fires.
-    pub fn classify(&self, writer: &mut DatabaseWriter, target: &mut Target<'_>) -> Result<(), Error> {
+    pub fn classify(&self, writer: &mut DatabaseWriter, target: &mut Target<'_>) -> Result<(), Obstacle> {
         let triggers = self.schema.list_triggers(target.table);
         if triggers.is_empty() {
             return Ok(());
@@ -80,7 +151,32 @@ impl TriggerRules<'_> {
             };
             if let Some(table) = unrestored {
                 let problem = format!("the triggers of {} would not restore", target.table.name);
-                return refuse_virtual(&problem, table);
+                return Err(report_stale_table(problem, table));
+            }
+            if operation == Operation::Insert {
+                written_by_undo
+                    .iter()
+                    .try_for_each(|table| self.check_hidden_rows(&triggers, table))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails if the INSERT `triggers` would add rows to the virtual `table` that another trigger had removed from it, e.g.
+    /// after a soft delete. They do not if they check a column that the other trigger also checks.
+    fn check_hidden_rows(&self, triggers: &[&SchemaObject], table: &str) -> Result<(), Obstacle> {
+        let writers = Maintenance::list(&self.schema.objects, table);
+        let inserting = writers
+            .iter()
+            .filter(|writer| writer.has_event("INSERT") && triggers.contains(&writer.trigger));
+        let checked = BTreeSet::from_iter(inserting.flat_map(Maintenance::list_filter_columns));
+        for hiding in list_hiding_triggers(&writers) {
+            if hiding.list_filter_columns().is_disjoint(&checked) {
+                let problem = format!(
+                    "the undo can bring back rows that trigger {} had removed from",
+                    hiding.trigger.name
+                );
+                return Err(report_stale_table(problem, table));
             }
         }
         Ok(())
@@ -88,7 +184,7 @@ impl TriggerRules<'_> {
 
     /// Returns the virtual tables that the triggers of `table` wrote in each entry whose changes `operation` reverts. The
     /// entries can differ, e.g. because REPLACE deletes a row without running the triggers.
-    fn list_written_by_entries(&self, table: &Table, operation: Operation) -> Result<Vec<BTreeSet<&str>>, Error> {
+    fn list_written_by_entries(&self, table: &Table, operation: Operation) -> Result<Vec<BTreeSet<&str>>, Obstacle> {
         let mut triggers = self.schema.list_triggers(table);
         triggers.retain(|trigger| find_event(trigger) == Some(find_opposite(operation)));
         let mut written_by_entries = Vec::new();
@@ -125,12 +221,15 @@ impl TriggerRules<'_> {
         &self,
         trigger: &SchemaObject,
         writes: &'w BTreeSet<TableWrite>,
-    ) -> Result<Vec<&'w str>, Error> {
+    ) -> Result<Vec<&'w str>, Obstacle> {
         let (maintained, others): (Vec<_>, Vec<_>) = list_tables(trigger, writes)
             .into_iter()
             .partition(|table| self.needs_triggers(table));
         if let (Some(table), Some(other)) = (maintained.first(), others.first()) {
-            return refuse_virtual(&format!("trigger {} writes both {other} and", trigger.name), table);
+            return Err(report_stale_table(
+                format!("trigger {} writes both {other} and", trigger.name),
+                table,
+            ));
         }
         Ok(maintained)
     }
@@ -234,99 +333,6 @@ pub(super) fn list_recomputed_tables<'s>(schema: &'s Schema, table: &Table) -> B
     recomputed
 }
 
-/// A write statement in the body of a trigger.
-struct TriggerStep {
-    table: String,
-    effect: StepEffect,
-    has_query: bool,
-    /// Whether it has an inequality or a limit, like a DELETE that prunes an audit log.
-    has_range: bool,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum StepEffect {
-    Insert,
-    /// REPLACE, ON CONFLICT DO UPDATE, or FTS5's `'rebuild'` command.
-    Upsert,
-    Update,
-    Delete,
-}
-
-/// Parses the body of `trigger`. The authorizer does not separate the statements of a trigger, and reports both REPLACE
-/// and FTS5's `'delete'` command as an INSERT.
-fn list_steps(trigger: &SchemaObject) -> Vec<TriggerStep> {
-    let after_event = sql_syntax::tokenize(&trigger.sql).skip_while(|token| !token.eq_ignore_ascii_case("ON"));
-    let uppercase = Vec::from_iter(after_event.map(str::to_ascii_uppercase));
-    let tokens = Vec::from_iter(uppercase.iter().map(String::as_str));
-    tokens.split(|token| *token == ";").filter_map(parse_step).collect()
-}
-
-fn parse_step(tokens: &[&str]) -> Option<TriggerStep> {
-    // These keywords can neither be names nor occur in the WHEN clause, which precedes the first statement.
-    let start = tokens
-        .iter()
-        .position(|token| is_one_of(token, &["INTO", "UPDATE", "DELETE"]))?;
-    let (prefix, statement) = tokens.split_at(start);
-    let (effect, table, rest) = match statement {
-        ["UPDATE", "OR", _, table, rest @ ..] | ["UPDATE", table, rest @ ..] => (StepEffect::Update, table, rest),
-        ["DELETE", "FROM", table, rest @ ..] => (StepEffect::Delete, table, rest),
-        ["INTO", table, rest @ ..] if is_command("DELETE", table, rest) => (StepEffect::Delete, table, rest),
-        ["INTO", table, rest @ ..] if is_command("REBUILD", table, rest) => (StepEffect::Upsert, table, rest),
-        ["INTO", table, rest @ ..] if prefix.ends_with(&["REPLACE"]) || rest.contains(&"UPDATE") => {
-            (StepEffect::Upsert, table, rest)
-        }
-        ["INTO", table, rest @ ..] => (StepEffect::Insert, table, rest),
-        _ => return None,
-    };
-    Some(TriggerStep {
-        table: unescape_name(table),
-        effect,
-        has_query: has_query(rest),
-        has_range: rest
-            .iter()
-            .any(|token| is_one_of(token, &["<", "<=", ">", ">=", "LIMIT"])),
-    })
-}
-
-/// Returns whether a statement computes its result from a table. Neither `(SELECT unixepoch())` does, nor a subquery in
-/// the WHERE clause that only looks up the row to write, e.g. a parent.
-fn has_query(tokens: &[&str]) -> bool {
-    let summarizes_rows = tokens.windows(2).any(|pair| {
-        matches!(
-            pair,
-            ["NOT", "EXISTS" | "IN"]
-                | [")", "IS"]
-                | ["ORDER", "BY"]
-                | ["COUNT" | "MIN" | "MAX" | "SUM" | "TOTAL" | "AVG", "("]
-        )
-    });
-    let mut depth = 0;
-    let mut is_lookup = false;
-    for pair in tokens.windows(2) {
-        match pair {
-            ["(", _] => depth += 1,
-            [")", _] => depth -= 1,
-            ["WHERE", _] if depth == 0 => is_lookup = !summarizes_rows,
-            ["DO", "UPDATE"] => is_lookup = false,
-            _ => {}
-        }
-        if pair[1] == "FROM" && pair[0] != "DISTINCT" && !is_lookup {
-            return true;
-        }
-    }
-    false
-}
-
-/// Returns whether the `tokens` after `INSERT INTO table` write `command` to the column that is named after the table.
-fn is_command(command: &str, table: &str, tokens: &[&str]) -> bool {
-    let mut columns = tokens
-        .iter()
-        .take_while(|token| !is_one_of(token, &["VALUES", "SELECT"]));
-    // SQLite also accepts a string in double quotes.
-    let has_command = tokens.iter().any(|token| token.trim_matches(['\'', '"']) == command);
-    has_command && columns.any(|column| unescape_name(column) == unescape_name(table))
-}
-
 /// Returns a statement that has the same triggers as the script's statement for `operation`.
 fn format_probe(target: &Target<'_>, operation: Operation) -> String {
     let table = target.table;
@@ -364,8 +370,12 @@ fn has_words(sql: &str, [first, second]: [&str; 2]) -> bool {
     pairs.any(|(token, next)| token.eq_ignore_ascii_case(first) && next.eq_ignore_ascii_case(second))
 }
 
-fn refuse_virtual<T>(problem: &str, table: &str) -> Result<T, Error> {
-    refuse(format!(
-        "{problem} the virtual table {table}; to leave that table alone, add --except {table}"
-    ))
+fn report_stale_table(problem: String, table: &str) -> Obstacle {
+    let table = table.to_owned();
+    Obstacle::StaleTable { problem, table }
+}
+
+fn is_rebuildable(schema: &Schema, table: &str) -> bool {
+    let index = schema.find_object(ObjectKind::VirtualTable, table);
+    index.is_some_and(|index| can_rebuild(&Vec::from_iter(&schema.objects), index))
 }

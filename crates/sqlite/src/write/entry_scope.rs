@@ -53,8 +53,7 @@ impl EntryScope {
         let finality = options.finality;
         fault!(QuarantineOnStatementCorruption, let finality = Finality::Committed);
         context.authorizer.set_mode(WriterMode::Request(finality));
-        // While an undo records the changes, a `DELETE` that has truncated its table on the leader deletes row by row.
-        if options.hashes_rows && !context.callbacks.row_changes.is_recording() {
+        if options.hashes_rows {
             context.callbacks.row_hash.lock().start();
         }
         Self {

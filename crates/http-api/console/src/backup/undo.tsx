@@ -18,6 +18,7 @@ interface UndoReport {
   tables: (RowCounts & { name: string; samples: string[] })[];
   conflicts: { table: string; kind: string; rows: number; examples: string[] }[];
   required_flag: string | null;
+  unmatched_statements?: string[];
   warnings: string[];
   notes: string[];
   /** The log index of the undo, or null for a preview. */
@@ -77,6 +78,11 @@ function UndoSummary({ positions, report }: { positions: string[]; report: UndoR
           Conflict in {table} ({kind.replaceAll("_", " ")}): {pluralize(rows, "row")}, e.g. {examples.join(", ")}
         </p>
       ))}
+      {report.unmatched_statements?.map((statement) => (
+        <p class="warn">
+          No rows matched in <code>{statement}</code>
+        </p>
+      ))}
       {report.warnings.map((warning) => (
         <p class="warn">Warning: {warning}</p>
       ))}
@@ -97,12 +103,14 @@ export function UndoPanel({ positions }: { positions: string[] }) {
   const writes = positions.length === 1 ? "this write" : "these writes";
   const [state, setState] = useState<UndoState>({ status: "running", progress: "Replaying the log…" });
   const path = `/quorlite/undo?${new URLSearchParams({ entry: positions.join(",") })}`;
+  const hasUnmatched = state.status === "done" && state.report.unmatched_statements !== undefined;
+  const commitPath = hasUnmatched ? `${path}&confirm` : path;
   const run = async (method: "GET" | "POST", signal?: AbortSignal) => {
     const update = (next: UndoState) => signal?.aborted || setState(next);
     try {
       update({
         status: "done",
-        report: await runTask<UndoReport>(path, { method, signal }, (progress) =>
+        report: await runTask<UndoReport>(method === "POST" ? commitPath : path, { method, signal }, (progress) =>
           update({ status: "running", progress }),
         ),
       });
@@ -125,8 +133,9 @@ export function UndoPanel({ positions }: { positions: string[] }) {
       lines: [
         `This reverts the rows that ${writes} changed, and keeps all other writes.`,
         "The undo is atomic, and is refused if a later write conflicts with it.",
+        ...(hasUnmatched ? ["It can bring back what the listed statements were meant to delete or change."] : []),
       ],
-      request: { method: "POST", path },
+      request: { method: "POST", path: commitPath },
       confirmLabel: "Undo",
       kind: "danger",
       permission: "load",

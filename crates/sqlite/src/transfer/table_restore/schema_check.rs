@@ -20,6 +20,7 @@ use crate::connection::open::DatabaseOptions;
 use crate::error::Error;
 use crate::ffi::statement::{CachedConnection, SqlError, to_sql_error};
 use crate::schema::identifier::quote_identifier;
+use crate::schema::maintenance::{Maintenance, advise_of_excepted_table, can_rebuild, list_dependent_views};
 use crate::schema::objects::{
     ObjectKind, SELECT_STORED_COLUMNS, SchemaObject, contains_name, find_content_table, query_names,
 };
@@ -28,22 +29,39 @@ use crate::schema::objects::{
 pub(super) struct SchemaReport {
     pub warnings: Vec<String>,
     pub notes: Vec<String>,
+    /// The full-text indexes that the restore must rebuild.
+    pub rebuilt: Vec<String>,
 }
 
 /// Checks the restore of the tables `restored` from the schema `past` into the schema `current`. `has_all_past_rows`
 /// returns whether a table is an ordinary table in which no row has been updated or deleted since the past state.
+///
+/// # Errors
+///
+/// Returns [`Error::RestoreRefused`] if a virtual table that is not `excepted` would become stale.
 pub(super) fn check_schema(
     options: &DatabaseOptions,
     current: &[SchemaObject],
     past: &[SchemaObject],
     restored: &[String],
+    excepted: &[String],
     has_all_past_rows: impl Fn(&str) -> Result<bool, Error>,
 ) -> Result<SchemaReport, Error> {
     let is_restored = |object: &SchemaObject| contains_name(restored, &object.table);
     let before = CompiledSchema::build(options, current.iter().collect(), restored)?;
     let kept = current.iter().filter(|object| !is_restored(object));
     let recreated = past.iter().filter(|object| is_restored(object));
-    let after = CompiledSchema::build(options, kept.chain(recreated).collect(), restored)?;
+    let objects_after = Vec::from_iter(kept.chain(recreated));
+    let after = CompiledSchema::build(options, objects_after.clone(), restored)?;
+    let is_virtual = |name: &str| {
+        let mut tables = current.iter().filter(|object| object.kind == ObjectKind::VirtualTable);
+        tables.any(|table| table.name.eq_ignore_ascii_case(name))
+    };
+    if let Some(name) = excepted.iter().find(|name| !is_virtual(name)) {
+        return Err(Error::RestoreRefused(format!(
+            "--except names {name}, which is not a virtual table"
+        )));
+    }
 
     let mut warnings = Vec::new();
     for (object, error) in &after.invalid_objects {
@@ -58,19 +76,50 @@ pub(super) fn check_schema(
     }
     warnings.extend(describe_new_failures(&before, &after));
     // The triggers that the restore drops have maintained their tables until now.
-    let mut maintained = before.maintained_tables;
-    maintained.extend(after.maintained_tables);
+    let maintained = BTreeMap::from_iter(before.maintained_tables.iter().chain(&after.maintained_tables));
+    let all_objects = Vec::from_iter(objects_after.iter().copied().chain(current));
     let sources = list_dependent_views(current, restored);
-    let mut notes = Vec::new();
+    let mut report = SchemaReport {
+        warnings,
+        notes: Vec::new(),
+        rebuilt: Vec::new(),
+    };
     for table in current.iter().filter(|object| !is_restored(object)) {
-        let trigger = maintained.get(&table.name).map(String::as_str);
-        match describe_stale_table(table, trigger, &sources, past) {
-            // A table that only grows is typically an audit log, which should keep its later rows.
-            Some(message) if has_all_past_rows(&table.name)? => notes.push(message),
-            message => warnings.extend(message),
+        let name = &table.name;
+        let trigger = maintained.get(name).copied();
+        match (table.kind, trigger) {
+            (ObjectKind::Table, Some(trigger)) => {
+                let message = describe_stale_table(name, trigger, past);
+                // A table that only grows is typically an audit log, which should keep its later rows.
+                if has_all_past_rows(name)? {
+                    report.notes.push(message);
+                } else {
+                    report.warnings.push(message);
+                }
+            }
+            (ObjectKind::VirtualTable, _) if trigger.is_some() || depends_on(&all_objects, table, &sources) => {
+                let is_readable = after
+                    .results
+                    .get(&name.to_ascii_lowercase())
+                    .is_some_and(|it| it.errors.is_empty());
+                if contains_name(excepted, name) {
+                    report.warnings.push(advise_of_excepted_table(&all_objects, table));
+                } else if is_readable && can_rebuild(&all_objects, table) {
+                    report
+                        .notes
+                        .push(format!("the restore rebuilds the full-text index {name}"));
+                    report.rebuilt.push(name.clone());
+                } else {
+                    return Err(Error::RestoreRefused(format!(
+                        "the restore would leave the virtual table {name} out of date, and cannot rebuild it; to update \
+                         that table yourself afterward, add --except {name}"
+                    )));
+                }
+            }
+            _ => {}
         }
     }
-    Ok(SchemaReport { warnings, notes })
+    Ok(report)
 }
 
 /// A kind of statement that is compiled for a table or a view.
@@ -245,53 +294,26 @@ fn describe_new_failures(before: &CompiledSchema<'_>, after: &CompiledSchema<'_>
     warnings
 }
 
-/// Returns `tables`, and the views that mention them directly or through other views.
-fn list_dependent_views(schema: &[SchemaObject], tables: &[String]) -> Vec<String> {
-    let mut sources = tables.to_vec();
-    let mut views: Vec<&SchemaObject> = schema.iter().filter(|it| it.kind == ObjectKind::View).collect();
-    let mentions_any = |sql: &str, names: &[String]| {
-        sql_syntax::tokenize(sql).any(|token| contains_name(names, &sql_syntax::unescape_name(token)))
-    };
-    while let Some(position) = views.iter().position(|view| mentions_any(&view.sql, &sources)) {
-        sources.push(views.swap_remove(position).name.clone());
-    }
-    sources
+/// Returns whether one of `sources` is the external content of the virtual `table`, or has a trigger that writes to it.
+/// Compiling does not find every such trigger, because the in-memory databases lack the extensions, such as `vec0`.
+fn depends_on(objects: &[&SchemaObject], table: &SchemaObject, sources: &[String]) -> bool {
+    let triggers = Maintenance::list(objects.iter().copied(), &table.name);
+    triggers
+        .iter()
+        .any(|writer| contains_name(sources, &writer.trigger.table))
+        || find_content_table(&table.sql).is_some_and(|content| contains_name(sources, &content))
 }
 
-/// Returns a message if `table` is maintained by `trigger`, or is a full-text index whose external content is one of
-/// `sources`. The restore runs no trigger, so it does not update such a table.
-fn describe_stale_table(
-    table: &SchemaObject,
-    trigger: Option<&str>,
-    sources: &[String],
-    past: &[SchemaObject],
-) -> Option<String> {
-    let name = &table.name;
-    let quoted = quote_identifier(name);
-    let refill = "and then insert the restored rows as the trigger does";
+/// Returns the message for the ordinary table `name`, which the restore does not update, because it runs no trigger.
+fn describe_stale_table(name: &str, trigger: &str, past: &[SchemaObject]) -> String {
     let is_past_table = |it: &SchemaObject| it.kind == ObjectKind::Table && it.name.eq_ignore_ascii_case(name);
-    let remedy = match table.kind {
-        ObjectKind::Table if past.iter().any(is_past_table) => {
-            "restore that table too, or update its rows to match the restored rows".to_owned()
-        }
-        ObjectKind::Table => "update its rows to match the restored rows".to_owned(),
-        ObjectKind::VirtualTable => match find_content_table(&table.sql) {
-            // The `rebuild` command would only index the table's own outdated copy of the rows.
-            None => format!("run DELETE FROM {quoted}, {refill}"),
-            // A contentless full-text table supports neither `rebuild` nor, by default, DELETE.
-            Some(content) if content.is_empty() => format!("drop that table, create it again, {refill}"),
-            Some(content) if trigger.is_some() || contains_name(sources, &content) => {
-                return Some(format!(
-                    "the restore does not update the full-text index {name}; rebuild it afterward with \
-                     INSERT INTO {quoted}({quoted}) VALUES('rebuild')"
-                ));
-            }
-            Some(_) => return None,
-        },
-        ObjectKind::View | ObjectKind::Index | ObjectKind::Trigger => return None,
+    let alternative = if past.iter().any(is_past_table) {
+        "restore that table too, or "
+    } else {
+        ""
     };
-    Some(format!(
-        "the restore does not update {name}, which trigger {} maintains; {remedy}",
-        trigger?
-    ))
+    format!(
+        "the restore does not update {name}, which trigger {trigger} maintains; {alternative}update its rows to match \
+         the restored rows"
+    )
 }

@@ -14,7 +14,7 @@ use crate::read::snapshot::SnapshotLimits;
 use crate::storage::generations::GenerationStore;
 use crate::system_tables;
 use crate::system_tables::ReplicaState;
-use crate::transfer::table_restore::TableRestore;
+use crate::transfer::table_restore::{TableRestore, TableSelection};
 use crate::write::script::ScriptOutcome;
 use crate::write::transaction::WriteTransaction;
 use crate::write::writer::DatabaseWriter;
@@ -75,6 +75,7 @@ impl Database {
 struct Fixture {
     past: Database,
     current: Database,
+    excepted: Vec<String>,
 }
 
 impl Fixture {
@@ -82,6 +83,7 @@ impl Fixture {
         Self {
             past: Database::new("UTF-8", setup),
             current: Database::new("UTF-8", &format!("{setup}{later}")),
+            excepted: Vec::new(),
         }
     }
 
@@ -91,22 +93,18 @@ impl Fixture {
     }
 
     fn prepare_with_suffix(&self, names: &[&str], suffix: &str) -> Result<(TableRestorePlan, Vec<u8>), Error> {
-        let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
+        let selection = TableSelection {
+            names: names.iter().map(|name| (*name).to_owned()).collect(),
+            suffix: suffix.to_owned(),
+            excepted: self.excepted.clone(),
+        };
         let limits = SnapshotLimits {
             age_max: Duration::from_secs(60),
             cancel: QueryCancelToken::new(),
         };
         let past = self.past.generations.current().database();
         let current = self.current.generations.current();
-        let restore = TableRestore::prepare(
-            current,
-            &options(),
-            Arc::new(Instant::now),
-            limits,
-            &past,
-            &names,
-            suffix,
-        )?;
+        let restore = TableRestore::prepare(current, &options(), Arc::new(Instant::now), limits, &past, &selection)?;
         let mut script = Vec::new();
         restore.write_script(&mut script, &QueryCancelToken::new())?;
         Ok((restore.plan, script))
@@ -292,7 +290,7 @@ fn only_ordinary_tables_can_be_restored() {
 }
 
 #[test]
-fn stale_full_text_indexes_are_reported() {
+fn only_stale_full_text_indexes_are_rebuilt() {
     let fixture = Fixture::new(
         "CREATE TABLE docs(body); CREATE TABLE other(body); CREATE VIEW v AS SELECT rowid, body FROM docs;",
         "CREATE VIRTUAL TABLE direct USING fts5(body, content = 'Docs');
@@ -300,9 +298,9 @@ fn stale_full_text_indexes_are_reported() {
          CREATE VIRTUAL TABLE unrelated USING fts5(body, content=other);
          CREATE VIRTUAL TABLE internal USING fts5(content, docs);",
     );
-    let warnings = fixture.restore(&["docs"]).unwrap().warnings;
-    assert_eq!(warnings.len(), 2, "{warnings:?}");
-    assert!(warnings[0].contains("index direct;") && warnings[1].contains("index indirect;"));
+    let plan = fixture.restore(&["docs"]).unwrap();
+    let notes = ["direct", "indirect"].map(|name| format!("the restore rebuilds the full-text index {name}"));
+    assert_eq!((plan.warnings, plan.notes), (vec![], notes.to_vec()));
 }
 
 #[test]
@@ -339,6 +337,7 @@ fn values_are_restored_bit_for_bit_in_every_encoding() {
         let fixture = Fixture {
             past: Database::new(encoding, VALUES),
             current: Database::new(encoding, ""),
+            excepted: Vec::new(),
         };
         fixture.past.connection.execute_batch(invalid_text).unwrap();
         fixture.assert_warnings("t", &[]);
@@ -361,6 +360,7 @@ fn built_in_collations_apply_in_a_utf16_database() {
     let fixture = Fixture {
         past: Database::new("UTF-16le", setup),
         current: Database::new("UTF-16le", &format!("{setup} DELETE FROM users WHERE name='c'")),
+        excepted: Vec::new(),
     };
     let plan = fixture.restore(&["users"]).unwrap();
     let triggers = "SELECT name FROM sqlite_schema WHERE type='trigger'";
@@ -375,6 +375,7 @@ fn text_is_converted_if_a_load_has_changed_the_encoding() {
         let mut fixture = Fixture {
             past: Database::new(past, VALUES),
             current: Database::new(current, &format!("{VALUES} DELETE FROM t WHERE rowid>3")),
+            excepted: Vec::new(),
         };
         assert_eq!(summarize(&fixture.restore(&["t"]).unwrap().tables), ["t +12 ~0 -0"]);
         let sql = "SELECT rowid || quote(a) || quote(b) || quote(c) FROM t ORDER BY rowid";
@@ -432,7 +433,12 @@ fn statements_that_the_restore_breaks_are_reported() {
         ),
     ] {
         let expected = [expected, &["changes the definition of t"]].concat();
-        Fixture::new(setup, &format!("ALTER TABLE t ADD COLUMN b; {later}")).assert_warnings("t", &expected);
+        let mut fixture = Fixture::new(setup, &format!("ALTER TABLE t ADD COLUMN b; {later}"));
+        if later.contains("fts5") {
+            assert!(matches!(fixture.prepare(&["t"]), Err(Error::RestoreRefused(_))));
+            fixture.excepted.push("f".to_owned());
+        }
+        fixture.assert_warnings("t", &expected);
     }
     let setup = format!("{setup} CREATE TRIGGER r AFTER INSERT ON t BEGIN INSERT INTO log VALUES(new.a); END;");
     Fixture::new(&setup, "DROP VIEW broken; ALTER TABLE log RENAME TO events").assert_warnings(
@@ -531,7 +537,7 @@ fn preview_reports_a_name_that_is_in_use() {
 
 #[test]
 fn tables_that_triggers_maintain_are_reported_with_a_remedy() {
-    let fixture = Fixture::new(
+    let mut fixture = Fixture::new(
         "CREATE TABLE t(a); CREATE TABLE totals(n); CREATE TABLE indirect(n); CREATE TABLE only_read(n);
          INSERT INTO totals VALUES(1); INSERT INTO indirect VALUES(1);
          CREATE VIRTUAL TABLE internal USING fts5(a); CREATE VIRTUAL TABLE contentless USING fts5(a, content='');
@@ -544,15 +550,19 @@ fn tables_that_triggers_maintain_are_reported_with_a_remedy() {
         "UPDATE totals SET n=2;
          DROP TRIGGER counted; CREATE TRIGGER later AFTER UPDATE OF a ON t BEGIN DELETE FROM boxes; END;",
     );
+    for name in ["internal", "contentless", "boxes"] {
+        let error = fixture.prepare(&["t"]).unwrap_err().to_string();
+        assert!(error.ends_with(&format!("add --except {name}")), "{error}");
+        fixture.excepted.push(name.to_uppercase());
+    }
     fixture.assert_warnings(
         "t",
         &[
             "totals, which trigger counted maintains; restore that table too",
             "indirect, which trigger nested maintains",
-            "internal, which trigger searched maintains; run DELETE FROM \"internal\"",
-            "contentless, which trigger searched maintains; drop that table",
-            "index external; rebuild it",
-            "boxes, which trigger later maintains",
+            "internal is left alone; if it is an index, update its rows",
+            "contentless is left alone; if it is an index, update its rows",
+            "boxes is left alone",
         ],
     );
     let plan = fixture.restore(&["totals", "indirect"]).unwrap();
@@ -565,6 +575,56 @@ fn tables_that_triggers_maintain_are_reported_with_a_remedy() {
     let plan = fixture.restore(&["totals"]).unwrap();
     assert_eq!(plan.warnings, [""; 0]);
     assert!(plan.notes[0].contains("indirect, which trigger nested"), "{plan:?}");
+}
+
+#[test]
+fn index_with_external_content_is_rebuilt() {
+    let mut fixture = Fixture::new(
+        "CREATE TABLE t(id INTEGER PRIMARY KEY, a); CREATE VIEW v AS SELECT * FROM t WHERE id < 9;
+         CREATE VIRTUAL TABLE f USING fts5(a, content=t); CREATE VIRTUAL TABLE old USING fts4(a, content=t);
+         CREATE VIRTUAL TABLE viewed USING fts5(a, content=v, content_rowid=id);
+         CREATE TRIGGER added AFTER INSERT ON t BEGIN INSERT INTO f(rowid, a) VALUES(new.id, new.a); END;
+         CREATE TRIGGER removed BEFORE DELETE ON t BEGIN DELETE FROM f WHERE rowid=old.id; END;
+         INSERT INTO t VALUES(1, 'tea'), (2, 'tea');",
+        "DELETE FROM t; INSERT INTO t VALUES(1, 'milk');",
+    );
+    let plan = fixture.restore(&["t"]).unwrap();
+    assert_eq!((plan.warnings.len(), plan.notes.len()), (0, 3), "{plan:?}");
+    for index in ["f", "old", "viewed"] {
+        let search = |word| {
+            fixture
+                .current
+                .query(&format!("SELECT rowid FROM {index} WHERE {index} MATCH '{word}'"))
+        };
+        assert_eq!([search("tea"), search("milk")], ["1 2", ""], "{index}");
+    }
+    fixture.excepted.push("t".to_owned());
+    let error = fixture.prepare(&["t"]).unwrap_err().to_string();
+    assert_eq!(error, "--except names t, which is not a virtual table");
+}
+
+#[test]
+fn index_that_omits_rows_is_not_rebuilt() {
+    let add = "INSERT INTO f(rowid, a) SELECT new.rowid, new.a";
+    let remove = "DELETE FROM f WHERE rowid=old.rowid";
+    for (trigger, is_rebuilt) in [
+        (format!("INSERT ON t WHEN NOT new.hidden BEGIN {add}"), false),
+        (format!("INSERT ON t BEGIN {add} WHERE NOT new.hidden"), false),
+        (format!("UPDATE OF hidden ON t BEGIN {remove}"), false),
+        (format!("UPDATE ON t BEGIN {remove}; {add} WHERE NOT new.hidden"), false),
+        (format!("UPDATE ON t WHEN old.a <> new.a BEGIN {remove}; {add}"), true),
+        (
+            format!("INSERT ON t BEGIN {add} FROM t WHERE t.rowid = new.rowid"),
+            true,
+        ),
+    ] {
+        let setup = format!(
+            "CREATE TABLE t(a, hidden); CREATE VIRTUAL TABLE f USING fts5(a, content=t);
+             CREATE TRIGGER g AFTER {trigger}; END;"
+        );
+        let is_refused = matches!(Fixture::new(&setup, "").prepare(&["t"]), Err(Error::RestoreRefused(_)));
+        assert_eq!(is_refused, !is_rebuilt, "{trigger}");
+    }
 }
 
 #[test]

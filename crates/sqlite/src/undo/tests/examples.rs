@@ -608,6 +608,98 @@ fn rebuild_is_advised_only_for_an_index_with_external_content() {
             .unwrap()
             .report
             .notes;
-        assert!(notes[0].contains(advice), "{notes:?}");
+        assert!(notes.last().unwrap().contains(advice), "{notes:?}");
     }
+}
+
+#[test]
+fn index_with_external_content_is_rebuilt_if_its_triggers_would_not_restore_it() {
+    let index = "CREATE VIRTUAL TABLE e USING fts5(name, content=t, content_rowid=id);
+        INSERT INTO e(e) VALUES('rebuild');";
+    let add = "CREATE TRIGGER g AFTER INSERT ON t BEGIN INSERT INTO e(rowid, name) VALUES(new.id, new.name);";
+    let remove = "CREATE TRIGGER h BEFORE DELETE ON t BEGIN DELETE FROM e WHERE rowid=old.id; END;";
+    let direct = format!("DELETE FROM e WHERE rowid=3; {DELETE}");
+    for (triggers, entries, is_rebuilt) in [
+        (format!("{add} END; {remove}"), &[DELETE][..], false),
+        (format!("{add} UPDATE c SET body=body; END; {remove}"), &[DELETE], true),
+        (remove.to_owned(), &[DELETE], true),
+        (format!("{add} END"), &[&direct], true),
+        (String::new(), &[DELETE, "INSERT INTO e(e) VALUES('rebuild')"], true),
+        (
+            String::new(),
+            &["UPDATE t SET name='x' WHERE id=3", "INSERT INTO e(e) VALUES('rebuild')"],
+            true,
+        ),
+        (String::new(), &["UPDATE t SET low=0"], false),
+    ] {
+        let mut database = start(&format!("{index}{triggers}"), entries, "");
+        let mut plan = database.plan().unwrap();
+        let note = "the undo rebuilds the full-text index e".to_owned();
+        assert_eq!(plan.report.notes.contains(&note), is_rebuilt, "{triggers} {entries:?}");
+        database.commit(&mut plan).unwrap();
+        assert_eq!(
+            database.query("SELECT rowid FROM e('c')"),
+            ["3"],
+            "{triggers} {entries:?}"
+        );
+        database
+            .execute("INSERT INTO e(e, rank) VALUES('integrity-check', 1)")
+            .unwrap();
+    }
+}
+
+#[test]
+fn row_that_a_trigger_had_removed_from_an_index_is_not_indexed_again() {
+    for content in ["", ", content=t, content_rowid=id"] {
+        let start_with = |condition: &str, flags| {
+            let setup = format!(
+                "CREATE VIRTUAL TABLE e USING fts5(name{content}); INSERT INTO e(rowid, name) SELECT id, name FROM t;
+                 CREATE TRIGGER g AFTER INSERT ON t {condition}
+                 BEGIN INSERT INTO e(rowid, name) VALUES(new.id, new.name); END;
+                 CREATE TRIGGER h BEFORE DELETE ON t WHEN old.low BEGIN DELETE FROM e WHERE rowid=old.id; END;
+                 CREATE TRIGGER hide AFTER UPDATE ON t WHEN NOT new.low BEGIN DELETE FROM e WHERE rowid=old.id; END;
+                 UPDATE t SET low=0 WHERE id=3"
+            );
+            start(&setup, &["DELETE FROM t WHERE id>1"], flags)
+        };
+        for condition in ["", "WHEN new.name NOT NULL"] {
+            assert_refused(
+                start_with(condition, ""),
+                "rows that trigger hide had removed from the virtual table e",
+            );
+        }
+        let search = "SELECT rowid FROM e('a OR b OR c')";
+        assert_undone(start_with("", "--except e"), search, &["1"]);
+        assert_undone(start_with("WHEN new.low", ""), search, &["1", "2"]);
+    }
+}
+
+#[test]
+fn later_statements_that_matched_no_rows_are_listed() {
+    let listed = [
+        "DELETE FROM t WHERE name='c'",
+        "DELETE FROM t WHERE name='c'",
+        "update or ignore main.\"T\" SET low=0 WHERE id=3",
+        "WITH q AS (SELECT 3) DELETE FROM c WHERE t IN q RETURNING body",
+    ];
+    let others = [
+        "UPDATE t SET low=low WHERE id=1",
+        "DELETE FROM f WHERE rowid=3",
+        "INSERT INTO t SELECT * FROM t WHERE id=3",
+        "BEGIN; DELETE FROM t WHERE id=3; ROLLBACK",
+    ];
+    let mut database = start("", &[&[DELETE][..], &listed, &others].concat(), "");
+    let mut plan = database.plan().unwrap();
+    let expected = Vec::from_iter((3..).zip(listed).map(|(index, sql)| format!("entry {index}: {sql}")));
+    assert_eq!(plan.report.unmatched_statements, expected);
+
+    for _ in 0..98 {
+        database.execute(DELETE).unwrap();
+    }
+    database.commit(&mut plan).unwrap();
+    assert_eq!(
+        plan.report.unmatched_statements[100..],
+        ["2 more statements in later entries"]
+    );
+    assert_eq!(plan.report.warnings.len(), 1, "{:?}", plan.report.warnings);
 }

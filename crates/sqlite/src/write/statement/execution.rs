@@ -1,6 +1,7 @@
 //! Binds one prepared statement, steps it to completion, and collects its rows and counters.
 
 use protocol::request::{OutcomeKind, RequestKind, ResultSet};
+use sql_syntax::{StatementKind, is_one_of, unescape_name};
 
 use crate::connection::values::Bindings;
 use crate::ffi::statement::{CachedStatement, Execution, SqlError, StepStatus};
@@ -81,6 +82,9 @@ impl StatementExecution<'_, '_> {
         let mut rows = collects_rows.then(|| self.begin_rows());
         let mut executed = self.step_to_completion(&mut execution, rows.as_mut());
         executed.inserted_rowid = self.counters.record_rowid(self.options.hidden_rowid_state);
+        if is_dml && executed.outcome.is_ok() && self.engine.context.callbacks.row_changes.is_recording() {
+            self.record_for_undo(&execution);
+        }
         drop(execution);
 
         if is_dml {
@@ -99,6 +103,38 @@ impl StatementExecution<'_, '_> {
             Err(_) => {}
         }
         Ok(executed)
+    }
+
+    /// Notes what the row changes of a DELETE or an UPDATE that has just succeeded do not show.
+    fn record_for_undo(&self, execution: &Execution<'_>) {
+        let sql = execution.sql();
+        if sql_syntax::classify(&sql) != StatementKind::UpdateOrDelete {
+            return;
+        }
+        let callbacks = &self.engine.context.callbacks;
+        // SQLite reports the table only when it compiles the statement, which may have been cached.
+        let from_verb = sql_syntax::tokenize(&sql).skip_while(|token| !is_one_of(token, &["UPDATE", "DELETE"]));
+        let tokens = Vec::from_iter(from_verb);
+        let has_keyword = |keyword: &str| tokens.iter().any(|token| token.eq_ignore_ascii_case(keyword));
+        if has_keyword("DELETE") && !has_keyword("WHERE") {
+            // The leader may have truncated the table, and has then not hashed the rows that were just deleted one by one.
+            callbacks.row_hash.lock().finish();
+        }
+        let target = match tokens.as_slice() {
+            [_, or, _, target @ ..] if or.eq_ignore_ascii_case("OR") => target,
+            [_, from, target @ ..] if from.eq_ignore_ascii_case("FROM") => target,
+            [_, target @ ..] => target,
+            [] => return,
+        };
+        if self.engine.changes() == 0
+            && let [_, ".", table, ..] | [table, ..] = target
+        {
+            let expanded = execution.expanded_sql();
+            let text = if expanded.is_empty() { &sql } else { &expanded };
+            callbacks
+                .row_changes
+                .record_unmatched(&unescape_name(table), &sql_syntax::abbreviate(text.trim()));
+        }
     }
 
     fn begin_rows(&self) -> CollectedRows {

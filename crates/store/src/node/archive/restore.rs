@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use common::responses::recovery::TableRestorePlan;
 use sqlite::storage::disk::FloorWriter;
-use sqlite::transfer::table_restore::TableRestore;
+use sqlite::transfer::table_restore::{TableRestore, TableSelection};
 use sqlite::{QueryCancelToken, SnapshotLimits, TemporaryFile};
 
 use crate::error::Error;
@@ -17,8 +17,7 @@ pub struct PreparedTableRestore {
 }
 
 impl Archive {
-    /// Compares `tables` in the local database with their state in `past`. If `suffix` is not empty, the restore
-    /// creates copies with that suffix instead. This call blocks.
+    /// Compares `tables` in the local database with their state in `past`. This call blocks.
     ///
     /// # Errors
     ///
@@ -26,8 +25,7 @@ impl Archive {
     pub fn prepare_table_restore(
         &self,
         past: &ArchiveReplay,
-        tables: &[String],
-        suffix: &str,
+        tables: &TableSelection,
         cancel: &QueryCancelToken,
     ) -> Result<PreparedTableRestore, Error> {
         self.health.check_quarantine()?;
@@ -40,15 +38,7 @@ impl Archive {
             cancel: cancel.clone(),
         };
         let past = past.databases.path();
-        let restore = TableRestore::prepare(
-            &current,
-            databases.options(),
-            databases.clock(),
-            limits,
-            &past,
-            tables,
-            suffix,
-        )?;
+        let restore = TableRestore::prepare(&current, databases.options(), databases.clock(), limits, &past, tables)?;
         Ok(PreparedTableRestore { restore })
     }
 }

@@ -199,13 +199,14 @@ parse(this.#s)}},xa=/"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g,ka=e=>/^-?\d{16,}$/.test
 o.length;i++){let s=o[i];if(typeof s!="object"||s===null)continue;let a=s;o[i]=Array.isArray(s)?Uint8Array.from(s):"real"in a?new me(a.real):BigInt(a.integer)}return n}var ut="stored_values&lossy_text",ns=["weak","linearizable","strong","none"];function ts(e){return e instanceof me?e.text:typeof e=="bigint"?e.toString():e instanceof
 Uint8Array?`[${e.join()}]`:JSON.stringify(e)}function dt(e){return`[${e.map(({sql:n,values:o=[],named:i={}})=>{let s=Object.entries(i).map(([l,c])=>`${JSON.stringify(
 l)}:${ts(c)}`),a=[...o.map(ts),...s.length?[`{${s.join()}}`]:[]];return a.length?`[${[JSON.stringify(n),...a].join()}]`:JSON.stringify(n)}).join()}]`}var Je=()=>crypto.
-getRandomValues(new Uint32Array(4)).join("-"),Ea={"content-type":"application/json"};async function we(e,t,n,o={}){let i=await ne(e,{method:"POST",body:dt(t),...o,
-headers:{...Ea,...o.headers}}),s=new Ln(n),a=new TextDecoder,l=i.body?.getReader(),c=u=>i.headers.get(u),p={servedBy:c("x-rqlite-served-by"),index:Number(c("x-q\
-uorlite-index")??0),session:c("x-quorlite-session"),transaction:c("x-quorlite-transaction")};for(;l;){let{done:u,value:m}=await l.read();if(u)break;if(!s.push(a.
-decode(m,{stream:!0})))return await l.cancel(),{results:[],...p,isTruncated:!0}}return{...s.finish(),...p,isTruncated:!1}}var pt=x(!0),ft=()=>({sql:`PRAGMA fore\
-ign_keys=${pt.value?"ON":"OFF"}`});async function Be(e,t,n,o){let i=await we(e,[ft(),...t],(l,c,p)=>n(l-1,c,p),o),[s,...a]=i.results??[];return{...i,results:a,error:i.
-error??s?.error}}async function mt(e,t="",n){let o=e.map(()=>[]),i=await we(`/db/query?${ut}&skip_statistics${t}`,e,(a,l,c)=>!!o[a]?.push(...c),n),s=i.error??i.
-results.find(a=>a.error)?.error;if(s)throw new Error(s);return i.results.map((a,l)=>({columns:a.columns??[],rows:o[l]??[]}))}var $a=300,Kt=e=>Array.from(e,t=>t.toString(16).padStart(2,"0")).join(""),Se=e=>e===null?"":e instanceof Uint8Array?`x'${Kt(e)}'`:String(e);function Le(e){return e===
+getRandomValues(new Uint32Array(4)).join("-"),Ea={"content-type":"application/json"};async function we(e,t,n,o={}){let i=t.length>1&&!e.startsWith("/db/query"),
+s=await ne(i?`${e}${e.includes("?")?"&":"?"}transaction`:e,{method:"POST",body:dt(t),...o,headers:{...Ea,...o.headers}}),a=new Ln(n),l=new TextDecoder,c=s.body?.
+getReader(),p=m=>s.headers.get(m),u={servedBy:p("x-rqlite-served-by"),index:Number(p("x-quorlite-index")??0),session:p("x-quorlite-session"),transaction:p("x-qu\
+orlite-transaction")};for(;c;){let{done:m,value:f}=await c.read();if(m)break;if(!a.push(l.decode(f,{stream:!0})))return await c.cancel(),{results:[],...u,isTruncated:!0}}
+return{...a.finish(),...u,isTruncated:!1}}var pt=x(!0),ft=()=>({sql:`PRAGMA foreign_keys=${pt.value?"ON":"OFF"}`});async function Be(e,t,n,o){let i=await we(e,[
+ft(),...t],(l,c,p)=>n(l-1,c,p),o),[s,...a]=i.results??[];return{...i,results:a,error:i.error??s?.error}}async function mt(e,t="",n){let o=e.map(()=>[]),i=await we(
+`/db/query?${ut}&skip_statistics${t}`,e,(a,l,c)=>!!o[a]?.push(...c),n),s=i.error??i.results.find(a=>a.error)?.error;if(s)throw new Error(s);return i.results.map(
+(a,l)=>({columns:a.columns??[],rows:o[l]??[]}))}var $a=300,Kt=e=>Array.from(e,t=>t.toString(16).padStart(2,"0")).join(""),Se=e=>e===null?"":e instanceof Uint8Array?`x'${Kt(e)}'`:String(e);function Le(e){return e===
 null?"NULL":e instanceof Uint8Array?`x'${Kt(e.subarray(0,16))}${e.length>16?`\u2026' ${e.length} bytes`:"'"}`:typeof e=="string"?e.slice(0,$a).replace(/[\r\n]+/g,
 " \u21B5 "):String(e)}function Pe(e){return e===null?"NULL":typeof e=="string"?`'${e.replaceAll("'","''")}'`:Se(e)}var rs=e=>e.split(/('(?:[^']|'')*'|(?<!")\b(?:UPDATE|SET|DELETE FROM|WHERE|AND|IS NULL|IS|NULL)\b(?!"))/),
 Ne=e=>typeof e=="number"||typeof e=="bigint"||e instanceof me,re=e=>/^[a-z_][a-z0-9_]*$/i.test(e)&&!Ra.has(e.toLowerCase())?e:`"${e.replaceAll('"','""')}"`,Ra=new Set(
@@ -637,18 +638,20 @@ S,{children:[t.entries.map(n=>r("p",{children:[r("span",{class:"soft",children:[
 " (",pc(n),")"]}),r("code",{children:n.sql})]})),r("p",{class:"soft",children:dc(t)}),t.tables.map(n=>r(S,{children:[r("p",{children:[r("b",{children:n.name}),"\
 insert ",N(n.rows_inserted,"row"),", update ",C(n.rows_updated),", delete"," ",C(n.rows_deleted)]}),n.samples.map(o=>r("p",{class:"soft",children:r("code",{children:o})}))]})),
 t.conflicts.map(({table:n,kind:o,rows:i,examples:s})=>r("p",{class:"warn",children:["Conflict in ",n," (",o.replaceAll("_"," "),"): ",N(i,"row"),", e.g. ",s.join(
-", ")]})),t.warnings.map(n=>r("p",{class:"warn",children:["Warning: ",n]})),t.notes.map(n=>r("p",{class:"soft",children:["Note: ",n]})),t.required_flag&&r("p",{
-children:["To resolve the conflicts, run ",r("code",{children:`quorlite undo ${e.join(" ")} ${t.required_flag}`})]})]})}function ci({positions:e}){let t=e.length===
-1?`Undo entry ${e[0]}`:`Undo ${e.length} entries`,n=e.length===1?"this write":"these writes",[o,i]=_({status:"running",progress:"Replaying the log\u2026"}),s=`/\
-quorlite/undo?${new URLSearchParams({entry:e.join(",")})}`,a=async(p,u)=>{let m=f=>u?.aborted||i(f);try{m({status:"done",report:await et(s,{method:p,signal:u},f=>m(
-{status:"running",progress:f}))})}catch(f){let d=p==="POST"&&(!(f instanceof vt)||f.isOutcomeUnknown);m({status:"failed",error:`${f.message}
-${d?uc:"No changes were made."}`})}};M(()=>{let p=new AbortController;return a("GET",p.signal),()=>p.abort()},[s]);let l=()=>{z.value={title:`${t}?`,lines:[`Thi\
-s reverts the rows that ${n} changed, and keeps all other writes.`,"The undo is atomic, and is refused if a later write conflicts with it."],request:{method:"PO\
-ST",path:s},confirmLabel:"Undo",kind:"danger",permission:"load",run:()=>a("POST")}},c=o.status==="done"&&o.report.index===null&&!o.report.required_flag;return r(
-"section",{class:"restore-point","aria-label":"Undo",children:[r("h3",{children:t}),r("div",{role:"status",children:[o.status==="running"&&r("p",{class:"soft",children:o.
-progress}),o.status==="done"&&r(fc,{positions:e,report:o.report})]}),c&&!k("load")&&r("p",{class:"soft",children:"An undo requires the load permission."}),c&&k(
-"load")&&r("p",{children:r("button",{class:"plain",onClick:l,children:["Undo ",n,"\u2026"]})}),o.status==="failed"&&r("p",{class:"error",role:"alert",children:o.
-error})]})}var mc="The restore either took effect completely or not at all. Check the data before you repeat it.",ui=({position:e,time:t})=>({at:e.replace(/\d+$/,n=>String(
+", ")]})),t.unmatched_statements?.map(n=>r("p",{class:"warn",children:["No rows matched in ",r("code",{children:n})]})),t.warnings.map(n=>r("p",{class:"warn",children:[
+"Warning: ",n]})),t.notes.map(n=>r("p",{class:"soft",children:["Note: ",n]})),t.required_flag&&r("p",{children:["To resolve the conflicts, run ",r("code",{children:`\
+quorlite undo ${e.join(" ")} ${t.required_flag}`})]})]})}function ci({positions:e}){let t=e.length===1?`Undo entry ${e[0]}`:`Undo ${e.length} entries`,n=e.length===
+1?"this write":"these writes",[o,i]=_({status:"running",progress:"Replaying the log\u2026"}),s=`/quorlite/undo?${new URLSearchParams({entry:e.join(",")})}`,a=o.
+status==="done"&&o.report.unmatched_statements!==void 0,l=a?`${s}&confirm`:s,c=async(m,f)=>{let d=g=>f?.aborted||i(g);try{d({status:"done",report:await et(m==="\
+POST"?l:s,{method:m,signal:f},g=>d({status:"running",progress:g}))})}catch(g){let h=m==="POST"&&(!(g instanceof vt)||g.isOutcomeUnknown);d({status:"failed",error:`${g.
+message}
+${h?uc:"No changes were made."}`})}};M(()=>{let m=new AbortController;return c("GET",m.signal),()=>m.abort()},[s]);let p=()=>{z.value={title:`${t}?`,lines:[`Thi\
+s reverts the rows that ${n} changed, and keeps all other writes.`,"The undo is atomic, and is refused if a later write conflicts with it.",...a?["It can bring \
+back what the listed statements were meant to delete or change."]:[]],request:{method:"POST",path:l},confirmLabel:"Undo",kind:"danger",permission:"load",run:()=>c(
+"POST")}},u=o.status==="done"&&o.report.index===null&&!o.report.required_flag;return r("section",{class:"restore-point","aria-label":"Undo",children:[r("h3",{children:t}),
+r("div",{role:"status",children:[o.status==="running"&&r("p",{class:"soft",children:o.progress}),o.status==="done"&&r(fc,{positions:e,report:o.report})]}),u&&!k(
+"load")&&r("p",{class:"soft",children:"An undo requires the load permission."}),u&&k("load")&&r("p",{children:r("button",{class:"plain",onClick:p,children:["Und\
+o ",n,"\u2026"]})}),o.status==="failed"&&r("p",{class:"error",role:"alert",children:o.error})]})}var mc="The restore either took effect completely or not at all. Check the data before you repeat it.",ui=({position:e,time:t})=>({at:e.replace(/\d+$/,n=>String(
 Number(n)-1)),description:`before entry ${e}`,time:Date.parse(t)}),di=e=>({at:e,description:`at ${se(Date.parse(e))}`,time:Date.parse(e)}),pi=(e,t)=>`/quorlite/\
 restore/tables?${new URLSearchParams({tables:t,at:e})}`,hc=e=>new Date(e-new Date(e).getTimezoneOffset()*6e4).toISOString().slice(0,19);async function fi(e,t,n,o){
 try{return await et(t,{method:e,signal:o},n)}catch(i){throw i instanceof vt?new Error(`${i.message}

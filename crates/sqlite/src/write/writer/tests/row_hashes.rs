@@ -357,8 +357,20 @@ fn statements_that_a_virtual_table_keeps_follow_the_capture_setting() {
 }
 
 #[test]
-fn rows_are_not_hashed_while_an_undo_records_them() {
-    let mut db = Fixture::with_schema("UTF-8");
-    record_changes(&mut db.writer);
-    assert_eq!(db.try_hash_rows("DELETE FROM t"), None);
+fn an_undo_records_rows_with_the_same_hash_unless_the_leader_may_truncate() {
+    let mut leader = Fixture::with_schema("UTF-8");
+    let mut copy = Fixture::with_schema("UTF-8");
+    record_changes(&mut copy.writer);
+    for (sql, is_hashed) in [
+        ("CREATE TABLE u AS SELECT 1 AS a", true),
+        ("INSERT INTO u VALUES(2), (3)", true),
+        ("UPDATE u SET a = a + 1", true),
+        ("DELETE FROM u WHERE a = 2", true),
+        ("WITH q AS (SELECT 1 WHERE 1) DELETE FROM u", false),
+        ("INSERT INTO old_notes VALUES('red')", true),
+        ("DELETE FROM old_notes WHERE rowid > 0", false),
+    ] {
+        let logged = leader.try_hash_rows(sql).filter(|_| is_hashed);
+        assert_eq!(copy.try_hash_rows(sql), logged, "{sql}");
+    }
 }
