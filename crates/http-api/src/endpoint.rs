@@ -16,6 +16,7 @@ pub(crate) mod queued;
 pub(crate) mod recovery;
 pub(crate) mod settings;
 pub(crate) mod sql;
+pub(crate) mod statements;
 pub(crate) mod status;
 pub(crate) mod transaction;
 pub(crate) mod transfer;

@@ -11,7 +11,7 @@ use hyper::{Method, StatusCode};
 use service::session::SessionState;
 use service::{Error, FailureKind, SqlRequest};
 
-use crate::endpoint::{HandlerResult, READYZ_PATH, changes, cluster, queued, sql, status, transaction};
+use crate::endpoint::{HandlerResult, READYZ_PATH, changes, cluster, queued, statements, status, transaction};
 use crate::request::{ApiRequest, ChunkReader};
 use crate::response::{self, ApiResponse};
 use crate::{failure, libsql};
@@ -26,11 +26,11 @@ pub async fn handle(request: &mut ApiRequest, route_path: &str) -> HandlerResult
         READYZ_PATH => cluster::handle_readyz(request, None).await,
         "/db/execute" if is_queued_write(request) => queued::execute(request, None).await,
         "/db/execute" | "/db/query" if is_in_session(request) => {
-            let sql = sql::parse_read_request(request).await?;
+            let sql = statements::parse_read_request(request).await?;
             reject_in_session(request, &sql)
         }
         "/db/request" if is_in_session(request) => {
-            let sql = sql::parse_mixed_request(request).await?;
+            let sql = statements::parse_mixed_request(request).await?;
             reject_in_session(request, &sql)
         }
         _ => reject(request, route_path).await,

@@ -21,7 +21,6 @@ pub use self::consistency::ReadConsistency;
 use self::transaction::{BeginTransaction, EndTransaction, TransactionStatements};
 use self::write_pause::{PauseStepRequest, WriteModeRequest};
 use crate::read::run_cpu_bound;
-use crate::sql::count_sql_bytes;
 
 /// An operation as it is forwarded to the leader.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -212,6 +211,11 @@ impl SqlRequest {
             _ => self.atomic,
         }
     }
+}
+
+/// Returns the total size of the SQL text, without parameters.
+pub(crate) fn count_sql_bytes(statements: &[Statement]) -> u64 {
+    statements.iter().map(|statement| statement.sql.len() as u64).sum()
 }
 
 /// The parameters of a backup.

@@ -44,12 +44,12 @@ use sql_syntax::{BeginMode, Control, Setting, StatementKind, TimeoutPragma};
 use crate::caller::{Caller, Served};
 use crate::error::{Error, FailureKind};
 use crate::message::transaction::is_read_only;
-use crate::message::{ReadConsistency, SqlRequest};
+use crate::message::{ReadConsistency, SqlRequest, count_sql_bytes};
 use crate::read::{self, ResultEncoder, run_cpu_bound};
 use crate::service::Service;
 use crate::session::pragmas::PragmaAdapter;
 use crate::session::retry::LatestTransaction;
-use crate::sql::{check_pragmas, count_sql_bytes, make_rejected_reply};
+use crate::sql::{check_pragmas, make_rejected_reply};
 use crate::transaction::{
     BeginTransaction, StatementsResponse, TransactionMode, TransactionStatements, TransactionToken,
 };

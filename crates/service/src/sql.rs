@@ -23,7 +23,7 @@ use crate::body::{ReadResults, ResponseBody};
 use crate::caller::{Caller, Served, authorize};
 use crate::error::{Error, FailureKind, RouteError};
 use crate::executor::make_read_request;
-use crate::message::{OperationMessage, SqlRequest};
+use crate::message::{OperationMessage, SqlRequest, count_sql_bytes};
 use crate::operation::{Operation, Policy, Resend, Response, RunsOn};
 use crate::outcome::Outcome;
 use crate::peers::Payload;
@@ -405,11 +405,6 @@ pub fn check_pragmas(statements: &[Statement]) -> Result<(), Error> {
         return Err(Error::new(FailureKind::Rejected, BLOCKED_PRAGMA_MESSAGE));
     }
     Ok(())
-}
-
-/// Returns the total size of the SQL text, without parameters.
-pub(crate) fn count_sql_bytes(statements: &[Statement]) -> u64 {
-    statements.iter().map(|statement| statement.sql.len() as u64).sum()
 }
 
 /// Like [`check_pragmas`], but accepts the request of a session, which has already adapted or rejected its PRAGMAs.

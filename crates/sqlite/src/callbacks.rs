@@ -3,3 +3,4 @@
 pub(crate) mod row_changes;
 pub(crate) mod row_hash;
 pub(crate) mod state;
+pub(crate) mod time_zone;

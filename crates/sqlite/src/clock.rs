@@ -10,8 +10,9 @@ use std::time::Instant;
 
 use rusqlite::{Connection, OpenFlags};
 
-use crate::connection::time_zone::SharedTimeZone;
+use crate::callbacks::time_zone::SharedTimeZone;
 use crate::error::Error;
+use crate::ffi::integer_hook::install_time_zone;
 use crate::ffi::vfs::{self, ClockGuard, VfsClock};
 
 /// How far, in microseconds, a proposal's clock reading may be behind the previous entry's timestamp before
@@ -41,7 +42,7 @@ pub fn open_plain_database() -> Result<Connection, Error> {
     let vfs = vfs::ensure_registered(memory, VfsClock::Entry)?;
     let connection = Connection::open_with_flags_and_vfs(memory, OpenFlags::default(), vfs.as_c_str())
         .map_err(Error::sqlite("open an in-memory database"))?;
-    SharedTimeZone::default().install(&connection)?;
+    install_time_zone(&connection, SharedTimeZone::default())?;
     Ok(connection)
 }
 

@@ -6,5 +6,4 @@ pub mod open;
 pub(crate) mod opened_tables;
 pub(crate) mod patches;
 pub(crate) mod regexp;
-pub(crate) mod time_zone;
 pub mod values;

@@ -44,10 +44,10 @@ use rusqlite::config::DbConfig;
 use rusqlite::{Connection, OpenFlags, ffi};
 use sql_syntax::Setting;
 
+use crate::callbacks::time_zone::SharedTimeZone;
 use crate::clock::MonotonicClock;
 use crate::connection::open;
 use crate::connection::open::{DatabaseOptions, READER_BUSY_TIMEOUT};
-use crate::connection::time_zone::SharedTimeZone;
 use crate::error::Error;
 use crate::ffi::fork_snapshot::{ForkSnapshot, Protection, SELECT_PAGE};
 use crate::ffi::head::{Head, PendingPages};

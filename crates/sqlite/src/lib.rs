@@ -49,11 +49,11 @@ pub mod undo;
 pub mod write;
 
 pub use crate::callbacks::row_changes::EncodedGroup;
+pub use crate::callbacks::time_zone::SharedTimeZone;
 pub use crate::clock::MonotonicClock;
 pub use crate::connection::extensions::{Extensions, LocalExtension};
 pub use crate::connection::open::DatabaseOptions;
 pub use crate::connection::patches::{MissingPatches, check_patches};
-pub use crate::connection::time_zone::SharedTimeZone;
 pub use crate::durability::Wal;
 pub use crate::durability::checkpoint::Checkpointer;
 pub use crate::durability::checksums::{RebuildReason, remove_checksums};

@@ -28,7 +28,7 @@ use tokio::time::Instant;
 use crate::ApiState;
 use crate::endpoint::PathMatch::Exactly;
 use crate::endpoint::RouteHandler::{Always, Open};
-use crate::endpoint::{ApiRoute, GET, GET_POST, HandlerResult, POST, json_route, sql};
+use crate::endpoint::{ApiRoute, GET, GET_POST, HandlerResult, POST, json_route, statements};
 use crate::failure;
 use crate::json::changes::{CellFormat, ChangeView, FeedEncoder, FeedMessage, Framing};
 use crate::live::{MessageSource, Subscription};
@@ -138,7 +138,7 @@ async fn handle_subscribe(request: &mut ApiRequest, service: &Service) -> Handle
     if request.method == Method::GET && request.params.bytes("q").unwrap_or_default().is_empty() {
         return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, "missing query; send it in the q parameter").into());
     }
-    let read = sql::parse_read_request(request).await?;
+    let read = statements::parse_read_request(request).await?;
     let key = request.params.text("key").unwrap_or_default().into_owned();
     let condition = admit_stream(request, service)?;
     let subscribing = pin!(Subscription::subscribe(

@@ -10,9 +10,8 @@ use protocol::request::RequestKind;
 use service::session::SessionState;
 use service::{Service, dry_run};
 
-use crate::endpoint::sql::{
-    RawStatements, WriteEffect, make_write_response, measure_implicit_transaction, parse_write_request,
-};
+use crate::endpoint::sql::{WriteEffect, make_write_response, measure_implicit_transaction};
+use crate::endpoint::statements::{RawStatements, parse_write_request};
 use crate::endpoint::{HandlerResult, lone_pragmas, transaction};
 use crate::failure;
 use crate::request::{ApiRequest, Params};

@@ -7,7 +7,7 @@ use protocol::request::Statement;
 use sql_syntax::{Pragma, Setting, StatementKind};
 use store::Node;
 
-use crate::endpoint::sql::statements_failed_response;
+use crate::endpoint::statements::statements_failed_response;
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
 

@@ -11,7 +11,7 @@ use service::queue::{BODY_BYTES_MAX, QueueResult, QueuedWrite};
 use service::{Error, FailureKind, OUTCOME_UNKNOWN};
 use store::Node;
 
-use crate::endpoint::sql::{invalid_body_response, parse_json_statements};
+use crate::endpoint::statements::{invalid_body_response, parse_json_statements};
 use crate::endpoint::{HandlerResult, lone_pragmas};
 use crate::json::reader::ParseError;
 use crate::json::results::ResponseTail;

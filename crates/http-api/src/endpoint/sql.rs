@@ -4,29 +4,27 @@
 //! A handler parses the body into statements, passes them to a [`Session`], and encodes the results as JSON. The
 //! request's headers determine the session's state, e.g. the interactive transaction that the statements run in.
 
-use std::borrow::Cow;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use bytes::Bytes;
 use hyper::{Method, StatusCode};
-use protocol::error::SqlError;
 use protocol::request::{RESULTS_EXCEED_MEMORY, ReplyOutcome, RequestFailure, RequestKind, Statement, WriteReply};
-use protocol::rows::{ResultEnd, RowSink};
 use service::read::run_cpu_bound;
 use service::session::{AttemptError, PlannedEntries, Session, SessionState, SqlResponse};
 use service::{Error, FailureKind, Permission, Service, SqlRequest, SyntaxCheck};
-use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::PathMatch::Prefix;
 use crate::endpoint::RouteHandler::Open;
+use crate::endpoint::statements::{
+    QUERY_PATH, RawStatements, invalid_body_response, parse_json_statements, parse_mixed_request, parse_read_request,
+    parse_write_request,
+};
 use crate::endpoint::{
     ApiRoute, GET_POST, HandlerResult, POST, json_route, lone_pragmas, queued, transaction, with_served_by,
 };
 use crate::failure;
-use crate::json::reader::{self, ParseError};
 use crate::json::results::{ElementShape, JsonRowEncoder, ResponseStyle, ResponseTail, ResultsWriter};
 use crate::json::writer::{JsonWriter, Pretty};
-use crate::request::{ApiRequest, parse_idempotency_key, start_keyed_request, to_nonzero_micros};
+use crate::request::{ApiRequest, start_keyed_request, to_nonzero_micros};
 use crate::response::{self, ApiResponse};
 
 /// The routes handled by this module.
@@ -38,27 +36,8 @@ pub const ROUTES: &[ApiRoute] = &[
     json_route("/db/sql", Prefix, GET_POST, Permission::Query, Open(|request, backend| Box::pin(handle_syntax_check(request, &backend.service)))),
 ];
 
-/// The path of the query endpoint, which is the only endpoint that encodes its results as [`ElementShape::Query`].
-const QUERY_PATH: &str = "/db/query";
-
-/// The error message for SQL text that is not valid UTF-8.
-pub const INVALID_UTF8_MESSAGE: &str = "string field contains invalid UTF-8";
-
-/// The error message for a JSON body that was sent as `text/plain`, which is the default content type of JavaScript's
-/// `fetch`. The message starts with the error that SQLite would report.
-const JSON_AS_TEXT_MESSAGE: &str = "near \"[\": syntax error; the body looks like JSON, but Content-Type: text/plain means plain SQL; send \
-     Content-Type: application/json";
-
 const KEY_IN_TRANSACTION_MESSAGE: &str = "an idempotency key has no effect inside a transaction; if you do not receive a response, roll back and retry \
      the transaction";
-
-/// The unparsed statements of a request.
-pub enum RawStatements {
-    /// A JSON body.
-    Json(Bytes),
-    /// Plain SQL text. An empty string contains no statements.
-    Text(Bytes),
-}
 
 async fn handle_execute(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let state = transaction::parse_session(request)?;
@@ -169,38 +148,12 @@ async fn run_in_session(
     }
 }
 
-/// Parses the queries of a read request. They come from the `q` parameter of a GET request, and from the body
-/// otherwise.
-///
-/// # Errors
-///
-/// Returns the response to send if the request is invalid or has no statements.
-pub async fn parse_read_request(request: &mut ApiRequest) -> Result<SqlRequest, Box<ApiResponse>> {
-    let source = if request.method == Method::GET {
-        RawStatements::Text(request.params.bytes("q").unwrap_or_default().to_vec().into())
-    } else {
-        let body = request.read_body().await?;
-        if request.is_plain_text() {
-            RawStatements::Text(body)
-        } else {
-            RawStatements::Json(body)
-        }
-    };
-    parse_request(request, &source)
-}
-
 /// Handles `/db/request`, which mixes reads and writes. As in rqlite, this endpoint parses even `text/plain` bodies as
 /// JSON and ignores the `queue` parameter.
 async fn handle_mixed_request(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let sql = parse_mixed_request(request).await?;
     let state = transaction::parse_session(request)?;
     run_in_session(request, service, state, RequestKind::Request, sql).await
-}
-
-/// Like [`parse_read_request`], for `/db/request`.
-pub async fn parse_mixed_request(request: &mut ApiRequest) -> Result<SqlRequest, Box<ApiResponse>> {
-    let source = RawStatements::Json(request.read_body().await?);
-    parse_write_request(request, &source)
 }
 
 /// What has become of the changes of a request that was executed.
@@ -290,98 +243,6 @@ fn error_response(request: &ApiRequest, error: &Error) -> ApiResponse {
     failure::sql_error(request, error)
 }
 
-/// Parses the statements of a write request, and determines whether they run in a single transaction.
-pub fn parse_write_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequest, Box<ApiResponse>> {
-    let mut sql = parse_request(request, source)?;
-    // By default, a single statement runs in autocommit mode, as in SQLite.
-    let by_default = request.state.options.atomic_requests && sql.statements.len() > 1;
-    sql.atomic = request.params.has_flag("transaction") || request.params.atomic().unwrap_or(by_default);
-    Ok(sql)
-}
-
-/// Parses a request's statements, read options and idempotency key.
-///
-/// # Errors
-///
-/// Returns the response to send if the request is invalid or has no statements.
-fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequest, Box<ApiResponse>> {
-    let mut statements = match source {
-        RawStatements::Json(bytes) => parse_json_statements(bytes).map_err(|error| invalid_body_response(&error))?,
-        RawStatements::Text(bytes) if bytes.is_empty() => Vec::new(),
-        // No SQL statement starts with `[`, so the client has probably sent JSON with the wrong content type.
-        RawStatements::Text(bytes) if bytes.trim_ascii_start().starts_with(b"[") => {
-            return Err(Box::new(statements_failed_response(request, [JSON_AS_TEXT_MESSAGE])));
-        }
-        RawStatements::Text(bytes) => match String::from_utf8_lossy(bytes) {
-            Cow::Borrowed(text) => vec![Statement::new(text)],
-            Cow::Owned(_) => {
-                let style = request.params.style();
-                return Err(Box::new(response::request_failed(style, INVALID_UTF8_MESSAGE, None)));
-            }
-        },
-    };
-    let (RawStatements::Json(bytes) | RawStatements::Text(bytes)) = source;
-    let key = parse_idempotency_key(&request.headers, request.caller.identity.name(), || xxh3_64(bytes))?;
-    if statements.is_empty() {
-        return Err(Box::new(empty_request_response(request)));
-    }
-    let qualifies_columns = request.params.has_flag("qualify_columns");
-    for statement in &mut statements {
-        statement.qualifies_columns = qualifies_columns;
-    }
-    request
-        .state
-        .sql_metrics
-        .parse
-        .observe(request.caller.started_at.elapsed());
-    Ok(SqlRequest {
-        statements,
-        atomic: false,
-        key,
-        read: Some(request.params.query_consistency()),
-        db_timeout_us: request.params.db_timeout().map_or(0, to_nonzero_micros),
-        skips_statistics: request.params.has_flag("skip_statistics"),
-        timings: request.params.has_flag("timings"),
-        ..SqlRequest::default()
-    })
-}
-
-/// Parses a JSON body without stalling other tasks. The size passed to `run_cpu_bound` is divided by 8, because parsing
-/// is about eight times as fast as encoding rows.
-pub fn parse_json_statements(body: &[u8]) -> Result<Vec<Statement>, ParseError> {
-    run_cpu_bound(body.len() as u64 / 8, || reader::parse_statements(body))
-}
-
-/// Builds the response to a request whose statements have failed with `errors` before they ran.
-pub fn statements_failed_response(
-    request: &ApiRequest,
-    errors: impl IntoIterator<Item = impl Into<String>>,
-) -> ApiResponse {
-    let shape = if request.uri.path().starts_with(QUERY_PATH) {
-        ElementShape::Query
-    } else {
-        ElementShape::Mixed
-    };
-    let mut results = ResultsWriter::new(request.params.style(), shape);
-    for error in errors {
-        let _ = results.end(ResultEnd::Failed(SqlError::new(error)), Duration::ZERO);
-    }
-    let tail = ResponseTail {
-        elapsed: request.caller.started_at.elapsed(),
-        ..ResponseTail::default()
-    };
-    response::finish_results(results, &tail)
-}
-
-/// Builds the response to a request without statements.
-fn empty_request_response(request: &ApiRequest) -> ApiResponse {
-    let tail = ResponseTail {
-        elapsed: request.caller.started_at.elapsed(),
-        ..ResponseTail::default()
-    };
-    response::without_results(request.params.style(), &tail)
-}
-
 /// The error message for SQL text that contains no statement. rqlite returns the same message.
 const NO_STATEMENT_MESSAGE: &str = "EOF";
 
@@ -412,11 +273,6 @@ async fn read_statements_to_check(request: &mut ApiRequest) -> Result<Vec<Statem
     }
     let body = request.read_body().await?;
     parse_json_statements(&body).map_err(|error| invalid_body_response(&error))
-}
-
-/// Builds the error response for a body that is not a valid statement list.
-pub fn invalid_body_response(error: &ParseError) -> Box<ApiResponse> {
-    Box::new(ApiResponse::failure(StatusCode::BAD_REQUEST, error.message_with_hint()))
 }
 
 fn syntax_check_response(request: &ApiRequest, statements: &[Statement], syntaxes: &[SyntaxCheck]) -> ApiResponse {

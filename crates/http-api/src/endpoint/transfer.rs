@@ -28,6 +28,7 @@ use xxhash_rust::xxh3::Xxh3;
 
 use crate::endpoint::PathMatch::{Exactly, Prefix};
 use crate::endpoint::RouteHandler::Open;
+use crate::endpoint::statements::INVALID_UTF8_MESSAGE;
 use crate::endpoint::{self, ApiRoute, GET, HandlerResult, POST, json_route, plain_route, sql, transaction};
 use crate::failure;
 use crate::phase::Backend;
@@ -324,8 +325,8 @@ async fn append_chunks(
 ) -> Result<Option<IdempotencyKey>, Box<ApiResponse>> {
     let invalid_text = |utf8: &Utf8Validator| {
         let text = match utf8.line() {
-            1 => sql::INVALID_UTF8_MESSAGE.to_owned(),
-            line => format!("{} (line {line})", sql::INVALID_UTF8_MESSAGE),
+            1 => INVALID_UTF8_MESSAGE.to_owned(),
+            line => format!("{} (line {line})", INVALID_UTF8_MESSAGE),
         };
         Box::new(response::request_failed(request.params.style(), &text, None))
     };

@@ -11,7 +11,7 @@ use rusqlite::ffi;
 
 use crate::callbacks::row_changes::RowChanges;
 use crate::callbacks::row_hash::RowHash;
-use crate::connection::time_zone::SharedTimeZone;
+use crate::callbacks::time_zone::SharedTimeZone;
 
 /// The current log entry's random number generator, counters and row changes.
 ///

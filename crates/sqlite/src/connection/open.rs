@@ -25,11 +25,12 @@ use rusqlite::config::DbConfig;
 use rusqlite::limits::Limit;
 use rusqlite::{Connection, OpenFlags};
 
+use crate::callbacks::time_zone::SharedTimeZone;
 use crate::connection::extensions::Extensions;
-use crate::connection::time_zone::SharedTimeZone;
 use crate::error::Error;
 use crate::ffi::fork_snapshot::ForkSnapshot;
 use crate::ffi::head::Head;
+use crate::ffi::integer_hook::install_time_zone;
 use crate::ffi::vfs::VfsClock;
 use crate::ffi::{connection, fork_vfs, functions, vfs};
 use crate::limits::accounting::{CACHE_KIB_MAX, PageCacheBudget};
@@ -224,7 +225,7 @@ fn apply_common_settings(connection: &Connection, options: &DatabaseOptions, cac
     }
     connection::set_bug_fixes(connection, ClusterVersion::NEWEST);
     set_pragma(connection, "cache_size", &format!("-{cache_kib}"))?;
-    options.time_zone.install(connection)?;
+    install_time_zone(connection, options.time_zone.clone())?;
     functions::install_linear_time_functions(connection)?;
     functions::install_math_functions(connection)
 }

@@ -6,6 +6,9 @@ use std::ffi::{CStr, c_void};
 
 use rusqlite::{Connection, ffi};
 
+use crate::callbacks::time_zone::SharedTimeZone;
+use crate::error::Error;
+
 /// A number that a hook replaces.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum IntegerHook {
@@ -19,6 +22,12 @@ pub(crate) enum IntegerHook {
 struct InstalledHook<F> {
     call: unsafe extern "C" fn(*mut c_void, i64) -> i64,
     replace: F,
+}
+
+/// Makes `connection` use `zone`, and follow its changes.
+pub(crate) fn install_time_zone(connection: &Connection, zone: SharedTimeZone) -> Result<(), Error> {
+    let installed = IntegerHook::LocalTime.install(connection, move |time_s| zone.to_local_time(time_s));
+    installed.map_err(Error::sqlite("set the time zone"))
 }
 
 impl IntegerHook {

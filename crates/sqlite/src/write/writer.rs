@@ -22,16 +22,16 @@ use protocol::{Position, entry, fault};
 use rusqlite::Connection;
 use sql_syntax::Setting;
 
+use crate::callbacks::time_zone::SharedTimeZone;
 use crate::connection::extensions::FillRandom;
 use crate::connection::open::DatabaseOptions;
-use crate::connection::time_zone::SharedTimeZone;
 use crate::connection::{allowlist, open};
 use crate::durability::checkpoint::Checkpointer;
 use crate::durability::{Wal, checksums, wal_validation};
 use crate::error::Error;
 use crate::ffi::database_lock::DatabaseLock;
 use crate::ffi::head::{Commit, Head};
-use crate::ffi::integer_hook::IntegerHook;
+use crate::ffi::integer_hook::{IntegerHook, install_time_zone};
 use crate::ffi::statement::{CachedConnection, to_sql_error};
 use crate::ffi::{connection, functions, hooks};
 use crate::limits::interrupt::{Interrupt, STEPS_PER_POLL};
@@ -666,7 +666,7 @@ pub(crate) fn install_callbacks(
         options.extensions.install_for_writes(connection, &random)?;
     }
     connection::set_bug_fixes(connection, context.callbacks.version());
-    context.callbacks.time_zone.install(connection)?;
+    install_time_zone(connection, context.callbacks.time_zone.clone())?;
     let callbacks = Arc::clone(&context.callbacks);
     IntegerHook::RandomRowid
         .install(connection, move |candidate| callbacks.choose_random_rowid(candidate))

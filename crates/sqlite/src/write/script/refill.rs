@@ -2,7 +2,7 @@
 //!
 //! rqlite dumps a virtual table in this form, which preserves a full-text index even if it has no content:
 //!
-//! ```sql
+//! ```text
 //! CREATE VIRTUAL TABLE memo USING fts5(body);
 //! DELETE FROM "memo_config";
 //! INSERT INTO "memo_config" VALUES('version',4);

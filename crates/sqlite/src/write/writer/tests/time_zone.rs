@@ -3,8 +3,8 @@
 use protocol::time_zone::TimeZone;
 
 use super::Fixture;
+use crate::callbacks::time_zone::SharedTimeZone;
 use crate::connection::open::DatabaseOptions;
-use crate::connection::time_zone::SharedTimeZone;
 use crate::write::transaction::WriteTransaction;
 
 /// Returns a zone that is one hour ahead of UTC until 2023-03-26 01:00 UTC, and two hours ahead afterward.

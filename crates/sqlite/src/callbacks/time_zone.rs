@@ -4,10 +4,6 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use protocol::time_zone::TimeZone;
-use rusqlite::Connection;
-
-use crate::error::Error;
-use crate::ffi::integer_hook::IntegerHook;
 
 /// The time zone of one or more connections. Clones share it, and the default is UTC.
 #[derive(Clone, Debug, Default)]
@@ -32,15 +28,9 @@ impl SharedTimeZone {
         is_different
     }
 
-    /// Makes `connection` use this zone, and follow its changes.
-    pub(crate) fn install(&self, connection: &Connection) -> Result<(), Error> {
-        let shared = self.clone();
-        let to_local_time = move |time_s| {
-            let offset_s = shared.0.lock().as_ref().map_or(0, |zone| zone.find_offset_s(time_s));
-            time_s + i64::from(offset_s)
-        };
-        IntegerHook::LocalTime
-            .install(connection, to_local_time)
-            .map_err(Error::sqlite("set the time zone"))
+    /// Adds the zone's offset to `time_s`, which counts the seconds since the Unix epoch.
+    pub(crate) fn to_local_time(&self, time_s: i64) -> i64 {
+        let offset_s = self.0.lock().as_ref().map_or(0, |zone| zone.find_offset_s(time_s));
+        time_s + i64::from(offset_s)
     }
 }
