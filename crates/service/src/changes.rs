@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use auth::Permission;
 use protocol::request::ReadLevel;
+use protocol::version::ClusterVersion;
 use store::Node;
 use store::member::Leadership;
 use store::node::ReadRequest;
@@ -58,15 +59,17 @@ impl StreamCondition {
     }
 }
 
-/// A position in the change feed, written as `<cluster ID in hexadecimal>-<log index>`.
+/// A position in the change feed, written as `<cluster ID>-<leadership>-<log index>`. Only the index is decimal.
 ///
-/// A log index alone is ambiguous, because the same index refers to different entries in different clusters. A restore
-/// and a quorum-loss recovery each create a new cluster ID, so within one cluster ID, an index always refers to the
-/// same history.
+/// A log index alone is ambiguous, because the same index refers to different entries in different histories. A restore
+/// and a quorum-loss recovery each create a new cluster ID. Nodes that start from older copies of their data directories
+/// keep that ID, but write the same indexes again in a new leadership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EventId {
     /// The cluster ID, or `None` if the client specified only an index, e.g. the index of a backup.
     pub cluster: Option<u64>,
+    /// The key of the leadership that wrote the entry. `None` before cluster version 9, and if it was not known.
+    pub leadership: Option<u64>,
     /// The index of the last log entry that the client has received completely.
     pub index: u64,
 }
@@ -74,26 +77,81 @@ pub struct EventId {
 impl EventId {
     /// Parses an event ID or a bare log index. Returns `None` if `text` is neither.
     pub fn parse(text: &str) -> Option<Self> {
-        let (cluster, index) = match text.split_once('-') {
-            Some((cluster, index)) => (Some(u64::from_str_radix(cluster, 16).ok()?), index),
-            None => (None, text),
+        let mut parts = text.split('-');
+        let index = parts.next_back()?.parse().ok()?;
+        let mut numbers = parts.map(|part| u64::from_str_radix(part, 16));
+        let id = Self {
+            cluster: numbers.next().transpose().ok()?,
+            leadership: numbers.next().transpose().ok()?,
+            index,
         };
-        let index = index.parse().ok()?;
-        Some(Self { cluster, index })
+        numbers.next().is_none().then_some(id)
+    }
+
+    /// Returns whether `node` has applied the entry, as far as this ID and the remembered leaderships can show that.
+    fn is_applied_on(&self, node: &Node) -> bool {
+        let has_same_leadership = |key| {
+            let own = node.change_capture().find_leadership(self.index);
+            own.is_none_or(|own| own.key == key)
+        };
+        self.cluster
+            .is_none_or(|cluster| cluster == node.membership().cluster_id())
+            && self.index <= node.applied()
+            && self.leadership.is_none_or(has_same_leadership)
     }
 }
 
 impl fmt::Display for EventId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.cluster {
-            Some(cluster) => write!(f, "{cluster:016x}-{}", self.index),
-            None => write!(f, "{}", self.index),
+        for number in [self.cluster, self.leadership].into_iter().flatten() {
+            write!(f, "{number:016x}-")?;
+        }
+        write!(f, "{}", self.index)
+    }
+}
+
+/// Creates the [`EventId`]s of one stream.
+pub struct EventIdSource {
+    node: Node,
+    cluster: u64,
+    /// The lowest index whose ID has a leadership.
+    identified_from: u64,
+}
+
+impl EventIdSource {
+    fn new(node: &Node, after: Option<EventId>) -> Self {
+        // A consumer from before version 9 may have seen the entries of earlier leaderships, so their IDs stay the same.
+        let is_older_format = after.is_some_and(|id| id.cluster.is_some() && id.leadership.is_none());
+        let latest = node
+            .change_capture()
+            .find_leadership(u64::MAX)
+            .filter(|_| is_older_format);
+        Self {
+            node: node.clone(),
+            cluster: node.membership().cluster_id(),
+            identified_from: latest.map_or(0, |latest| latest.first_index),
+        }
+    }
+
+    /// Returns the ID of the position after the committed entry `index`.
+    pub fn make_id(&self, index: u64) -> EventId {
+        // A node of 0.3.0, to which the consumer may reconnect, cannot parse a leadership.
+        let is_identified = index >= self.identified_from && self.node.cluster_version() >= ClusterVersion::V9;
+        let leadership = self
+            .node
+            .change_capture()
+            .find_leadership(index)
+            .filter(|_| is_identified);
+        EventId {
+            cluster: Some(self.cluster),
+            leadership: leadership.map(|leadership| leadership.key),
+            index,
         }
     }
 }
 
 /// Returns a reader for the row changes made after `after`, or for future changes only if `after` is `None`. Also
-/// returns the cluster ID for the reader's [`EventId`]s.
+/// returns the source of the reader's [`EventId`]s.
 ///
 /// If change capture is disabled, this call may enable it; see [`require_change_capture`].
 ///
@@ -105,15 +163,10 @@ pub async fn open_change_reader(
     node: &Node,
     caller: &Caller,
     after: Option<EventId>,
-) -> Result<(ChangeReader, u64), Error> {
+) -> Result<(ChangeReader, EventIdSource), Error> {
     authorize(caller, Permission::Query)?;
     require_change_capture(node, caller).await?;
-    let is_known = |id: &EventId| {
-        id.cluster
-            .is_none_or(|cluster| cluster == node.membership().cluster_id())
-            && id.index <= node.applied()
-    };
-    if let Some(after) = after.filter(|after| !is_known(after)) {
+    if let Some(after) = after.filter(|after| !after.is_applied_on(node)) {
         // This node may only be lagging, possibly even behind the recovery that changed the cluster ID. Catch up
         // with the leader and check again.
         let linearizable_read = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
@@ -124,10 +177,10 @@ pub async fn open_change_reader(
                 format!("could not catch up with the leader: {error}; try again later"),
             )
         })?;
-        if !is_known(&after) {
+        if !after.is_applied_on(node) {
             let message = format!(
                 "cannot resume the change feed after {after}: that position is from a different cluster, or from \
-                 before a restore or recovery; start again from a backup"
+                 before a restore, a recovery or a start from an older copy; start again from a backup"
             );
             return Err(Error::new(FailureKind::Conflict, message));
         }
@@ -135,7 +188,7 @@ pub async fn open_change_reader(
     let index = after.map_or_else(|| node.applied(), |after| after.index);
     Ok((
         node.change_capture().log().read_after(index),
-        node.membership().cluster_id(),
+        EventIdSource::new(node, after),
     ))
 }
 

@@ -16,7 +16,7 @@ use futures_util::stream;
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderMap, HeaderValue};
 use hyper::{Method, StatusCode};
 use memory::{OutputBuffer, Reservation};
-use service::changes::{ChangeItem, ChangeReader, EventId};
+use service::changes::{ChangeItem, ChangeReader, EventId, EventIdSource};
 use service::changes::{StreamCondition, open_change_reader};
 use service::read::{CHUNK_BYTES, INLINE_BYTES_MAX, run_cpu_bound};
 use service::{
@@ -96,17 +96,17 @@ async fn handle_changes(request: &mut ApiRequest, service: &Service) -> HandlerR
     }
     let condition = admit_stream(request, service)?;
     let opening = pin!(open_change_reader(service.node(), &request.caller, after.flatten()));
-    let (reader, cluster) = match request.watch_permission().guard(opening).await.flatten() {
+    let (reader, ids) = match request.watch_permission().guard(opening).await.flatten() {
         Ok(opened) => opened,
         Err(error) if client_should_reconnect(request, &error) => return Ok(make_reconnect_response()),
         Err(error) => return Err(failure::operation_error(request, "", &error).into()),
     };
     let mut source = ChangeSource {
         state: Arc::clone(&request.state),
-        sent_position: reader.position(),
+        sent_id: ids.make_id(reader.position()),
         reader,
         memory_denied_at: None,
-        cluster,
+        ids,
         tables: parse_tables(&request.params),
         has_ticket: parse_ticket(request).is_some(),
         row_ids_only: request.params.text("values").is_some_and(|value| value == "false"),
@@ -288,9 +288,9 @@ struct ChangeSource {
     reader: ChangeReader,
     /// When the next changes were first denied memory.
     memory_denied_at: Option<Instant>,
-    cluster: u64,
-    /// The log index in the last event ID that was sent.
-    sent_position: u64,
+    ids: EventIdSource,
+    /// The last event ID that was sent.
+    sent_id: EventId,
     /// The tables that the client requested, in lowercase; empty means all tables.
     tables: BTreeSet<String>,
     /// A ticket's holder receives no schema changes, because their SQL can describe other tables.
@@ -317,11 +317,13 @@ impl ChangeSource {
                     ChangeItem::Gap { from, to } => vec![feed.encode_gap(from, to)],
                 };
                 item_memory.resize(0);
-                framing.try_render(&messages, Some(self.cluster), &mut chunk)?;
+                framing.try_render(&messages, Some(&self.ids), &mut chunk)?;
                 Ok(messages.last().and_then(|message| message.resumes_after))
             };
             match self.reader.encode_next(&*self.feed.view, render) {
-                Ok(Some(resumes_after)) => self.sent_position = resumes_after.unwrap_or(self.sent_position),
+                Ok(Some(resumes_after)) => {
+                    self.sent_id = resumes_after.map_or(self.sent_id, |index| self.ids.make_id(index))
+                }
                 Ok(None) => break,
                 // Deliver the messages that precede the error first.
                 Err(_) if !chunk.is_empty() => break,
@@ -374,12 +376,9 @@ impl MessageSource for ChangeSource {
     fn heartbeat_id(&mut self) -> Option<EventId> {
         // A client may commit its copy whenever the ID changes, which must not happen between the parts of a write.
         if !self.feed.is_inside_entry() {
-            self.sent_position = self.reader.position();
+            self.sent_id = self.ids.make_id(self.reader.position());
         }
-        Some(EventId {
-            cluster: Some(self.cluster),
-            index: self.sent_position,
-        })
+        Some(self.sent_id)
     }
 
     fn restrict_to(&mut self, identity: &CallerIdentity) -> bool {

@@ -17,7 +17,7 @@ use memory::{Exhausted, OutputBuffer};
 use protocol::changes::{Change, ChangeGroup, ChangeKind};
 use protocol::request::Cell;
 use protocol::rows::CellRef;
-use service::changes::{ChangeSelection, EventId};
+use service::changes::{ChangeSelection, EventIdSource};
 use service::read::run_cpu_bound;
 
 use crate::json::results::{ResponseStyle, push_stored_real};
@@ -132,24 +132,22 @@ impl Framing {
     pub fn try_render(
         self,
         messages: &[FeedMessage],
-        cluster: Option<u64>,
+        ids: Option<&EventIdSource>,
         chunk: &mut OutputBuffer,
     ) -> Result<(), Exhausted> {
         chunk.begin_attempt();
         // Rendering only copies bytes, which is an estimated 100 times faster than encoding JSON. Divide the size by
         // 100, so that `run_cpu_bound` does not treat this cheap work as long-running.
-        run_cpu_bound(json_bytes(messages) as u64 / 100, || {
-            self.render(messages, cluster, chunk)
-        });
+        run_cpu_bound(json_bytes(messages) as u64 / 100, || self.render(messages, ids, chunk));
         chunk
             .end_attempt()
             .map_err(|denial| add_held_messages(denial, messages))
     }
 
-    /// Appends `messages` to `chunk`. `cluster` is the cluster ID for their event IDs.
-    pub fn render(self, messages: &[FeedMessage], cluster: Option<u64>, chunk: &mut OutputBuffer) {
+    /// Appends `messages` to `chunk`. Only a change feed has `ids`.
+    pub fn render(self, messages: &[FeedMessage], ids: Option<&EventIdSource>, chunk: &mut OutputBuffer) {
         for message in messages {
-            let id = message.resumes_after.map(|index| EventId { cluster, index });
+            let id = ids.zip(message.resumes_after).map(|(ids, index)| ids.make_id(index));
             let (head, json) = match (id, self) {
                 (Some(id), Self::EventStream) => (format!("id: {id}\ndata: "), &message.json[..]),
                 // A change feed message is a non-empty JSON object. Insert the ID as its first field.

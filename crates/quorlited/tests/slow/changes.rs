@@ -1,5 +1,6 @@
 //! Tests CDC delivery to a local webhook, the change feed and live queries.
 
+use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -569,4 +570,54 @@ async fn event_id_survives_failover_but_not_quorum_loss_recovery() {
     let survivor = TestServer::spawn(&dir, &addresses, &["-node-id", "n1"]);
     survivor.wait_ready().await;
     assert_eq!(survivor.get(&target).await.status, 409);
+}
+
+#[tokio::test]
+async fn event_id_survives_a_restart_but_not_a_start_from_an_older_copy() {
+    let (temp_dir, dir) = temp_data_dir();
+    let copy = temp_dir.path().join("copy");
+    let resume = |id: &Value| format!("/db/changes?from={}", id.as_str().unwrap());
+    let server = TestServer::start(&dir, &[]).await;
+    server.post_text("/db/execute", CREATE_TABLE).await;
+    let shared = JsonLineStream::open(&server, "/db/changes").await.next().await["id"].clone();
+    server.stop().await;
+    assert!(
+        Command::new("cp")
+            .arg("-a")
+            .args([&dir, &copy])
+            .status()
+            .unwrap()
+            .success()
+    );
+
+    let server = TestServer::start(&dir, &[]).await;
+    let mut feed = JsonLineStream::open(&server, &resume(&shared)).await;
+    assert_eq!(feed.next().await["id"], shared);
+    insert_rows(&server, 1).await;
+    let lost = feed.next().await["id"].clone();
+    server.stop().await;
+
+    let server = TestServer::start(&copy, &[]).await;
+    insert_rows(&server, 5).await;
+    let rejected = server.get(&resume(&lost)).await;
+    assert_eq!(rejected.status, 409, "{}", rejected.body);
+    // The second ID is in the format of cluster version 8, and the third precedes every remembered leadership.
+    let parts = Vec::from_iter(shared.as_str().unwrap().split('-'));
+    let [cluster, leadership, index] = parts[..] else {
+        panic!("{shared}")
+    };
+    for id in [
+        shared.clone(),
+        json!(format!("{cluster}-{index}")),
+        json!(format!("{cluster}-{leadership}-0")),
+    ] {
+        let mut feed = JsonLineStream::open(&server, &resume(&id)).await;
+        let mut message = feed.next().await;
+        while message["events"].is_null() {
+            message = feed.next().await;
+        }
+        assert_eq!(message["events"][0]["new_row_id"], 1);
+        assert_eq!(message["id"].as_str().unwrap().split('-').count(), 3, "{message}");
+    }
+    assert_eq!(server.get("/db/changes?from=1-2-3-4").await.status, 400);
 }

@@ -16,6 +16,16 @@ use tracing::info;
 use crate::error::Error;
 use crate::node::components::Components;
 use crate::node::writer::Writer;
+use crate::raft::log::evidence::Evidence;
+
+/// The entries that one leader has written in one term.
+#[derive(Clone, Copy, Debug)]
+pub struct LeadershipSpan {
+    /// A random number, which differs even if a node leads the same term again from a copy of its data directory.
+    pub key: u64,
+    /// The index of the first entry.
+    pub first_index: u64,
+}
 
 /// Enables change capture, and provides the row changes that this node has captured.
 #[derive(Clone)]
@@ -23,6 +33,7 @@ pub struct ChangeCapture {
     changes: ChangeLog,
     writer: Writer,
     applier: Arc<ApplyStatus>,
+    evidence: Arc<Evidence>,
 }
 
 impl ChangeCapture {
@@ -31,12 +42,22 @@ impl ChangeCapture {
             changes: components.changes.clone(),
             writer,
             applier: components.state.applier.clone(),
+            evidence: components.consensus.node.evidence.clone(),
         }
     }
 
     /// Returns the row changes retained on this node.
     pub fn log(&self) -> &ChangeLog {
         &self.changes
+    }
+
+    /// Returns the leadership that wrote this node's entry at `index`, unless the node no longer remembers it.
+    pub fn find_leadership(&self, index: u64) -> Option<LeadershipSpan> {
+        let (key, first_entry) = self.evidence.find_leadership(index)?;
+        Some(LeadershipSpan {
+            key,
+            first_index: first_entry.index,
+        })
     }
 
     /// Returns whether change capture is enabled as of this node's applied index.

@@ -253,6 +253,16 @@ impl Evidence {
         start.as_ref().map(TermStart::key)
     }
 
+    /// Returns the [key](TermStart::key) and the first entry of the leadership that wrote the local entry at `index`.
+    /// Returns `None` if the known history does not reach back that far.
+    pub(crate) fn find_leadership(&self, index: u64) -> Option<(u64, Position)> {
+        let state = self.state.lock();
+        let status = self.log.status();
+        let mut history = state.terms.history(status.last.or(status.purged)?.term);
+        let start = history.find(|start| start.previous.index < index)?;
+        Some((start.key(), start.first_entry()))
+    }
+
     /// Records the start of `term`, in which this node was elected, unless it has been recorded.
     fn begin_leadership(&self, term: u64) {
         let mut state = self.state.lock();
