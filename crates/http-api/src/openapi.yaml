@@ -199,7 +199,7 @@ paths:
         - name: from
           in: query
           description: Start after this event ID or log index. By default, the stream starts at the current position.
-          schema: { type: string, pattern: "^([0-9a-f]+-)?[0-9]+$" }
+          schema: { type: string, pattern: "^([0-9a-f]+-){0,2}[0-9]+$" }
         - &ticket
           name: ticket
           in: query
@@ -218,7 +218,7 @@ paths:
         - name: Last-Event-ID
           in: header
           description: Equivalent to `from`. Browsers send this header when they reconnect.
-          schema: { type: string, pattern: "^([0-9a-f]+-)?[0-9]+$" }
+          schema: { type: string, pattern: "^([0-9a-f]+-){0,2}[0-9]+$" }
         - $ref: "#/components/parameters/level"
         - $ref: "#/components/parameters/freshness"
         - $ref: "#/components/parameters/freshness_strict"
@@ -649,6 +649,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/restore_tables"
         - $ref: "#/components/parameters/restore_suffix"
+        - $ref: "#/components/parameters/restore_except"
         - $ref: "#/components/parameters/restore_at"
         - $ref: "#/components/parameters/restore_history"
         - $ref: "#/components/parameters/restore_force"
@@ -674,6 +675,7 @@ paths:
       parameters:
         - $ref: "#/components/parameters/restore_tables"
         - $ref: "#/components/parameters/restore_suffix"
+        - $ref: "#/components/parameters/restore_except"
         - $ref: "#/components/parameters/restore_at"
         - $ref: "#/components/parameters/restore_history"
         - $ref: "#/components/parameters/restore_force"
@@ -708,6 +710,8 @@ paths:
             The result has the `entries` with their `time`, `user`, `sql` and row counts, the changes to the `tables` with
             three `samples` each, the `conflicts`, `warnings` and `notes`.
             If conflicts prevent the undo, `required_flag` names the option of `quorlite undo` that helps.
+            If later DELETE or UPDATE statements matched no rows in those tables, `unmatched_statements` lists them, and
+            the undo requires `confirm`.
           content:
             application/x-ndjson:
               schema: { $ref: "#/components/schemas/TaskLines" }
@@ -725,6 +729,7 @@ paths:
         - $ref: "#/components/parameters/undo_new_ids"
         - $ref: "#/components/parameters/undo_skip_conflicts"
         - $ref: "#/components/parameters/undo_except"
+        - { name: confirm, in: query, allowEmptyValue: true, description: "Continue although the preview lists `unmatched_statements`.", schema: { type: string } }
         - $ref: "#/components/parameters/timeout"
       responses:
         "200":
@@ -1714,6 +1719,7 @@ components:
       description: A comma-separated list of tables to leave alone.
       schema: { type: string }
     restore_suffix: { name: suffix, in: query, description: "Leave the tables alone, and create copies whose names end with this suffix.", schema: { type: string } }
+    restore_except: { name: except, in: query, description: "A comma-separated list of virtual tables to leave alone, even if they become out of date.", schema: { type: string } }
     restore_at: { name: at, in: query, required: true, description: "A time, such as a timestamp or `10m ago`, or the last log index to include, as `INDEX` or `CLUSTER:INDEX`.", schema: { type: string } }
     restore_optional_at: { name: at, in: query, description: "A time or a log index, as for a table restore. Cannot be combined with `name`.", schema: { type: string } }
     restore_force: { name: force, in: query, allowEmptyValue: true, description: "Accept a suspect backup, do not compare the recorded hashes, and replace a database that cannot be stored first.", schema: { type: string } }

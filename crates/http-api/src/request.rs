@@ -285,8 +285,9 @@ pub enum ParamError {
 }
 
 /// The boolean parameters that rqlite does not have.
-const OWN_SWITCHES: [&str; 15] = [
+const OWN_SWITCHES: [&str; 16] = [
     "atomic",
+    "confirm",
     "dry_run",
     "force",
     "lossy_text",
