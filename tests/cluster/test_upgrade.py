@@ -329,7 +329,7 @@ def check_replica_is_rejected(cluster, replica, new_index):
     replica.kill()
     compact_log(cluster.leader(), new_index)
     replica.start()
-    wait_for_log(replica, "which was written by a newer release")
+    wait_for_log(cluster.leader(), "which was written by a newer release")
     assert replica.applied() < new_index
 
 
@@ -449,7 +449,9 @@ def test_rolling_upgrade(make_cluster, baseline, quorlited, shell, request):
 def test_entries_keep_the_results_of_their_version(make_cluster, baseline, quorlited):
     """The earlier build crashes with unapplied writes for every rule that has changed. The current build applies them,
     sends them again, and restores both from one log archive."""
-    cluster = make_cluster(1, binary=baseline, flags=changed_rules.FLAGS, env_for_node=lambda _: changed_rules.ENVIRONMENT)
+    cluster = make_cluster(
+        1, binary=baseline, flags=changed_rules.FLAGS, env_for_node=lambda _: changed_rules.ENVIRONMENT
+    )
     (node,) = cluster.nodes
     key = cluster.directory / "backup.key"
     output(baseline, "backup", "key", key)

@@ -30,7 +30,14 @@ LOADS = [
 ]
 RESULTS = {
     8: {"changes": 1, "local time": "12:00:00", "largest rowid": 0, "load counters": 77, "refill": 0, "key": None},
-    9: {"changes": 0, "local time": "21:00:00", "largest rowid": 2, "load counters": 0, "refill": 1, "key": "key_expired"},
+    9: {
+        "changes": 0,
+        "local time": "21:00:00",
+        "largest rowid": 2,
+        "load counters": 0,
+        "refill": 1,
+        "key": "key_expired",
+    },
 }
 
 
@@ -59,7 +66,7 @@ def drop_tables(node: Node) -> None:
     """Drops all tables and views, so that the writes can be sent again."""
     objects = node.query(
         "SELECT iif(type = 'view', 'VIEW', 'TABLE'), name FROM pragma_table_list "
-        "WHERE schema = 'main' AND type != 'shadow' AND name NOT LIKE 'sqlite%'"
+        "WHERE schema = 'main' AND type != 'shadow' AND name NOT LIKE 'sqlite%' ORDER BY type != 'virtual'"
     )
     drops = [f'DROP {kind} IF EXISTS "{name}"' for kind, name in objects]
     node.execute("PRAGMA foreign_keys = OFF", *drops, query="?atomic=false")

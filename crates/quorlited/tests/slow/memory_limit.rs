@@ -120,7 +120,7 @@ async fn node_returns_the_largest_value_that_it_can_store() {
         .post_text("/db/execute", &json!([insert(12 * MB)]).to_string())
         .await;
     assert!(rejected.contains("write_discarded"), "{rejected}");
-    execute_ok(&server, &format!("INSERT INTO t VALUES(randomblob({}))", 4 * MB)).await;
+    execute_ok(&server, &format!("INSERT INTO t VALUES(zeroblob({}))", 4 * MB)).await;
     // As an escaped JSON string, the value is larger than the entire memory budget for results.
     let response = server.download("/db/query?q=SELECT+a+FROM+t").await;
     assert!(

@@ -142,7 +142,11 @@ impl Client {
             FrontEnd::Session => self.state.as_deref().map(|state| ("x-quorlite-session", state)),
             _ => self.token.as_deref().map(|token| ("x-quorlite-transaction", token)),
         };
-        let target = "/db/request?sqlite_code";
+        let target = if statements.len() > 1 {
+            "/db/request?sqlite_code&transaction"
+        } else {
+            "/db/request?sqlite_code"
+        };
         let response = node.send(Method::POST, target, header.as_slice(), &body).await;
         assert_eq!(response.status, 200, "{}", response.body);
         if self.front_end == FrontEnd::Session {
