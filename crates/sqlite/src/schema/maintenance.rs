@@ -3,7 +3,7 @@
 //! A full-text index with external content can be rebuilt from its content table. That is only right if the index is
 //! meant to have every row. For example, a rebuild would return the rows that this trigger has removed to the results:
 //!
-//! ```sql
+//! ```text
 //! CREATE TRIGGER hide AFTER UPDATE ON page WHEN new.is_deleted BEGIN DELETE FROM search WHERE rowid = old.id; END
 //! ```
 //!

@@ -131,9 +131,10 @@ impl StatementExecution<'_, '_> {
         {
             let expanded = execution.expanded_sql();
             let text = if expanded.is_empty() { &sql } else { &expanded };
-            callbacks
-                .row_changes
-                .record_unmatched(&unescape_name(table), &sql_syntax::abbreviate(text.trim()));
+            callbacks.row_changes.record_unmatched(
+                &unescape_name(table),
+                &sql_syntax::abbreviate(text.trim().trim_end_matches(';')),
+            );
         }
     }
 
