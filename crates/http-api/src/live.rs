@@ -461,6 +461,7 @@ impl LiveQueryRunner {
 
     async fn rerun_after_changes(&mut self) {
         let mut is_changed = true;
+        let mut time_zone = self.service.node().reader().time_zone();
         loop {
             if is_changed && !self.run_once().await {
                 tokio::time::sleep(RETRY_DELAY).await;
@@ -478,6 +479,8 @@ impl LiveQueryRunner {
             // query's tables are unknown, every entry therefore triggers a rerun.
             is_changed =
                 self.scan_changes().await || self.tables.is_none() && self.reader.position() > self.applied_before_run;
+            let previous_zone = std::mem::replace(&mut time_zone, self.service.node().reader().time_zone());
+            is_changed |= previous_zone != time_zone;
         }
     }
 

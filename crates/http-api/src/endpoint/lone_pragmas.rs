@@ -3,11 +3,13 @@
 //! A [`Setting`] ends with its request, so the client would wrongly rely on it, e.g. to enforce foreign keys. A write
 //! therefore fails. A query only gets a warning, because pyrqlite sends every PRAGMA as a query.
 
+use std::iter;
+
 use protocol::request::Statement;
 use sql_syntax::{Pragma, Setting, StatementKind};
 use store::Node;
 
-use crate::endpoint::statements::statements_failed_response;
+use crate::endpoint::statements::{count_results, statements_failed_response};
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
 
@@ -20,7 +22,7 @@ pub fn check_write(request: &ApiRequest, node: &Node, statements: &[Statement]) 
     match pragmas.iter().flatten().find_map(|pragma| describe_loss(node, pragma)) {
         Some(error) => Err(Box::new(statements_failed_response(
             request,
-            statements.iter().map(|_| &error),
+            iter::repeat_n(&error, count_results(statements)),
         ))),
         None => Ok(()),
     }

@@ -11,7 +11,7 @@ use service::queue::{BODY_BYTES_MAX, QueueResult, QueuedWrite};
 use service::{Error, FailureKind, OUTCOME_UNKNOWN};
 use store::Node;
 
-use crate::endpoint::statements::{invalid_body_response, parse_json_statements};
+use crate::endpoint::statements::{count_results, invalid_body_response, parse_json_statements};
 use crate::endpoint::{HandlerResult, lone_pragmas};
 use crate::json::reader::ParseError;
 use crate::json::results::ResponseTail;
@@ -87,8 +87,9 @@ pub async fn execute(request: &mut ApiRequest, node: Option<&Node>) -> HandlerRe
         }
         Some(_) | None => None,
     };
-    let statement_count = statements.len();
-    let is_atomic = request.params.has_flag("transaction") || request.params.has_flag("atomic");
+    let statement_count = count_results(&statements);
+    let is_atomic =
+        request.params.has_flag("transaction") || request.params.has_flag("atomic") || spans_transaction(&statements);
     let push = queue.push(request.caller.identity.clone(), statements, is_atomic, reservation);
     let push = pin!(tokio::time::timeout_at(deadline, push));
     let pushed = request.watch_permission().guard(push).await;
@@ -110,6 +111,13 @@ pub async fn execute(request: &mut ApiRequest, node: Option<&Node>) -> HandlerRe
         Ok(None) => Err(response::retry_later("this node is stopping; send the request to another node").into()),
         Err(_) => Err(response::retry_later(QUEUE_FULL_MESSAGE).into()),
     }
+}
+
+/// Returns whether a BEGIN may begin a transaction that a later SQL string commits, which only an atomic request allows.
+fn spans_transaction(statements: &[Statement]) -> bool {
+    statements
+        .iter()
+        .any(|statement| sql_syntax::begins_with(&statement.sql, &["BEGIN"]))
 }
 
 /// Parses the statements of a queued write. With the `wait` parameter, the statement list may be empty; the request

@@ -15,8 +15,8 @@ use service::{Error, FailureKind, Permission, Service, SqlRequest, SyntaxCheck};
 use crate::endpoint::PathMatch::Prefix;
 use crate::endpoint::RouteHandler::Open;
 use crate::endpoint::statements::{
-    QUERY_PATH, RawStatements, invalid_body_response, parse_json_statements, parse_mixed_request, parse_read_request,
-    parse_write_request,
+    QUERY_PATH, RawStatements, count_results, invalid_body_response, parse_json_statements, parse_mixed_request,
+    parse_read_request, parse_write_request,
 };
 use crate::endpoint::{
     ApiRoute, GET_POST, HandlerResult, POST, json_route, lone_pragmas, queued, transaction, with_served_by,
@@ -192,8 +192,7 @@ impl WriteEffect {
 /// Returns the number of results of `sql` if it runs in a transaction that its client has not requested.
 pub fn measure_implicit_transaction(request: &ApiRequest, sql: &SqlRequest) -> Option<usize> {
     let is_requested = request.params.has_flag("transaction") || request.params.has_flag("atomic");
-    let statements = sql.statements.iter().filter(|statement| !statement.sql.is_empty());
-    (sql.atomic && !is_requested).then(|| statements.count())
+    (sql.atomic && !is_requested).then(|| count_results(&sql.statements))
 }
 
 /// Builds the response to a write. `implicit_transaction` is the result of [`measure_implicit_transaction`].

@@ -124,6 +124,11 @@ pub fn parse_json_statements(body: &[u8]) -> Result<Vec<Statement>, ParseError> 
     run_cpu_bound(body.len() as u64 / 8, || reader::parse_statements(body))
 }
 
+/// Returns the number of results of `statements`. An empty string has none.
+pub fn count_results(statements: &[Statement]) -> usize {
+    statements.iter().filter(|statement| !statement.sql.is_empty()).count()
+}
+
 /// Builds the response to a request whose statements have failed with `errors` before they ran.
 pub fn statements_failed_response(
     request: &ApiRequest,

@@ -26,7 +26,7 @@ use std::time::{Duration, Instant};
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use memory::{Exhausted, OutputBuffer, Share};
-use protocol::error::{SqlError, code_name};
+use protocol::error::{SQLITE_INTERRUPT, SqlError, code_name};
 use protocol::request::{OutcomeKind, ResultSet, StatementResult, WriteCounters, WriteReply};
 use protocol::rows::{CellRef, Columns, MalformedRows, ReadEnd, ResultEnd, RowSink};
 use service::read::CHUNK_BYTES;
@@ -176,10 +176,12 @@ impl ResultsWriter {
         let Some(cause) = reply.outcomes.last().and_then(StatementResult::error) else {
             return self.write_reply(reply);
         };
+        // A timeout belongs to the request, and not to one statement.
+        let is_timeout = cause.code == SQLITE_INTERRUPT;
         let consequence = cause.for_rolled_back_statement();
         self.json.out.begin_attempt();
         for number in 1..=count {
-            let error = if number == reply.outcomes.len() {
+            let error = if number == reply.outcomes.len() || is_timeout {
                 cause
             } else {
                 &consequence

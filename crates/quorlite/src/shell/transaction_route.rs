@@ -23,8 +23,11 @@ const DUMP_LINE_BYTES_MIN: usize = 128 * 1024;
 const LOAD_THRESHOLD_BYTES: usize = 32 << 20;
 const LOAD_THRESHOLD_STATEMENTS: usize = 100_000;
 
-/// The suffix of one shadow table of FTS5, of FTS3 and FTS4, and of R*Tree and Geopoly.
-const SHADOW_TABLE_SUFFIXES: [&str; 3] = ["_config", "_segdir", "_node"];
+/// The suffix of one shadow table of FTS5, of FTS3 and FTS4, of R*Tree and Geopoly, and of sqlite-vec.
+const SHADOW_TABLE_SUFFIXES: [&str; 4] = ["_config", "_segdir", "_node", "_chunks"];
+
+/// The start of the statement with which our dumps check the encoding. They drop this table again.
+const ENCODING_CHECK: &str = "CREATE TEMP TABLE quorlite_encoding(";
 
 /// Where the statements come from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,9 +75,13 @@ pub fn choose_route(statements: &[&str], origin: Origin) -> Route {
         Origin::Buffer | Origin::RejectedRequest => {
             let does_not_fit = origin == Origin::RejectedRequest || bytes > WRITE_BYTES_MAX;
             let is_large = does_not_fit || bytes > LOAD_THRESHOLD_BYTES || statements.len() > LOAD_THRESHOLD_STATEMENTS;
-            let is_load = is_large && !returns_rows(statements, &kinds) || restores_virtual_table(statements);
+            let is_load = (is_large || refills_shadow_table(statements)) && !returns_rows(statements, &kinds)
+                || writes_schema_table(statements);
             // A load does not reject a TEMP table that would be lost at its end.
-            if is_load && !kinds.contains(&StatementKind::CreateTemp) {
+            let is_temp = |(statement, kind): (&&str, _)| {
+                kind == &StatementKind::CreateTemp && !statement.starts_with(ENCODING_CHECK)
+            };
+            if is_load && !statements.iter().zip(&kinds).any(is_temp) {
                 Route::Load
             } else if does_not_fit {
                 Route::TooLarge
@@ -125,25 +132,24 @@ fn returns_rows(statements: &[&str], kinds: &[StatementKind]) -> bool {
             .any(|statement| sql_syntax::contains_word(statement, "RETURNING"))
 }
 
-/// Returns whether `statements` restore a virtual table as a dump does, which only a load may do. A dump from `sqlite3`
-/// writes to the schema table, and a dump from rqlite creates the virtual table and then empties its shadow tables.
-fn restores_virtual_table(statements: &[&str]) -> bool {
-    let mut shadow_tables = Vec::new();
-    for statement in statements {
+/// Returns whether `statements` restore a virtual table as a dump from `sqlite3` does, which only a load may do.
+fn writes_schema_table(statements: &[&str]) -> bool {
+    let mut pragmas = statements.iter().filter_map(|statement| Pragma::parse(statement));
+    pragmas.any(|pragma| pragma.name == "writable_schema")
+}
+
+/// Like [`writes_schema_table`], for a dump from rqlite, which creates a virtual table and empties its shadow tables.
+fn refills_shadow_table(statements: &[&str]) -> bool {
+    let mut deletions = Vec::new();
+    statements.iter().any(|statement| {
         let mut words = sql_syntax::tokenize(statement);
         if words.accept_keyword("CREATE") && words.accept_keyword("VIRTUAL") {
             let name = words.take_while(|word| !word.eq_ignore_ascii_case("USING")).last();
-            let name = sql_syntax::unescape_name(name.unwrap_or_default());
-            shadow_tables.extend(SHADOW_TABLE_SUFFIXES.map(|suffix| format!("{name}{suffix}")));
+            let name = sql_syntax::unescape_name(name.unwrap_or_default()).replace('"', "\"\"");
+            deletions.extend(SHADOW_TABLE_SUFFIXES.map(|suffix| format!("DELETE FROM \"{name}{suffix}\"")));
         }
-        let is_written = || {
-            sql_syntax::find_inserted_or_deleted_table(statement).is_some_and(|table| shadow_tables.contains(&table))
-        };
-        if !shadow_tables.is_empty() && is_written()
-            || Pragma::parse(statement).is_some_and(|pragma| pragma.name == "writable_schema")
-        {
-            return true;
-        }
-    }
-    false
+        deletions
+            .iter()
+            .any(|deletion| statement.trim_end_matches(';') == deletion)
+    })
 }

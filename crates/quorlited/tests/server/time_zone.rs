@@ -7,6 +7,7 @@ use launcher::TestServer;
 use serde_json::json;
 
 use crate::support::server::temp_data_dir;
+use crate::support::streams::JsonLineStream;
 
 const LOCAL_NOON: &str = "time('2024-07-01 12:00', 'localtime')";
 
@@ -65,7 +66,11 @@ async fn cluster_keeps_the_zone_of_its_first_leader_until_it_is_changed() {
         .post("/quorlite/settings", r#"{"time_zone": "Europe/Nowhere"}"#)
         .await;
     assert_eq!(rejected.status, 400, "{}", rejected.body);
+    let target = "/db/subscribe?q=SELECT+time('2024-07-01+12:00','localtime')+FROM+t+LIMIT+1";
+    let mut live = JsonLineStream::open(&node, target).await;
+    assert_eq!(live.next().await["rows"], json!([["21:00:00"]]));
     node.post("/quorlite/settings", r#"{"time_zone": "Europe/Berlin"}"#)
         .await;
+    while !live.next().await.to_string().contains("14:00:00") {}
     assert_local_noon(&node, "14:00:00").await;
 }

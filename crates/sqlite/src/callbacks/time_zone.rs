@@ -16,7 +16,7 @@ impl SharedTimeZone {
     }
 
     /// Returns the zone, or `None` for UTC.
-    pub(crate) fn get(&self) -> Option<Arc<TimeZone>> {
+    pub fn get(&self) -> Option<Arc<TimeZone>> {
         self.0.lock().clone()
     }
 

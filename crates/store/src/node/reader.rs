@@ -11,6 +11,7 @@ use net::BoxFuture;
 use protocol::entry::Command;
 use protocol::fault;
 use protocol::request::ReadLevel;
+use protocol::time_zone::TimeZone;
 use sqlite::ReaderPool;
 use sqlite::statistics::StatementStatistics;
 use tokio::time::{Instant, timeout_at};
@@ -343,6 +344,11 @@ impl Reader {
     /// Returns the statistics of the statements that this node has executed for clients.
     pub fn statement_statistics(&self) -> &StatementStatistics {
         &self.databases.options().statistics
+    }
+
+    /// Returns the time zone that reads currently use.
+    pub fn time_zone(&self) -> Option<Arc<TimeZone>> {
+        self.databases.options().time_zone.get()
     }
 }
 

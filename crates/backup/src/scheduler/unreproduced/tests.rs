@@ -216,6 +216,7 @@ impl BackedUpCluster {
         let request = UndoRequest {
             entries: vec![index.to_string()],
             options: UndoOptions::default(),
+            is_confirmed: false,
         };
         let backups = self.backups().await;
         backups.preview_undo(&caller(), &request, &Progress::default()).await

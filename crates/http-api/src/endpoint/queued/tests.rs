@@ -162,7 +162,12 @@ async fn queued_transaction_is_atomic_and_does_not_affect_other_requests() {
             response.body
         );
     }
-    assert_eq!(table_contents(&server).await, "aa");
+    for (statement, has_error) in [("DELETE FROM missing", true), ("SELECT 1", false)] {
+        let body = format!(r#"["BEGIN", "INSERT INTO t(b) VALUES('b')", "{statement}", "COMMIT"]"#);
+        let response = server.post("/db/execute?queue&wait", &body).await;
+        assert_eq!(response.body.contains("error"), has_error, "{}", response.body);
+    }
+    assert_eq!(table_contents(&server).await, "aab");
 }
 
 #[tokio::test]

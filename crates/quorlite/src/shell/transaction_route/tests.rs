@@ -41,6 +41,21 @@ fn buffered_transaction_is_loaded_only_if_it_needs_a_load() {
             Route::Load,
         ),
         (
+            "PRAGMA writable_schema=ON; CREATE TEMP TABLE quorlite_encoding(a)",
+            Route::Load,
+            Route::Load,
+        ),
+        (
+            "CREATE VIRTUAL TABLE f USING fts5(a); CREATE TABLE f_node(a); INSERT INTO f_node VALUES(1)",
+            Route::Request,
+            Route::Load,
+        ),
+        (
+            r#"CREATE VIRTUAL TABLE f USING fts5(a); DELETE FROM "f_node"; SELECT 1"#,
+            Route::Request,
+            Route::TooLarge,
+        ),
+        (
             "CREATE VIRTUAL TABLE f USING fts5(a); DELETE FROM app_config",
             Route::Request,
             Route::Load,
