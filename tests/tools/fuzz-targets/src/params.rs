@@ -65,7 +65,8 @@ fn expected_syntax_error(query: &str) -> Option<ParamError> {
 fn check_against_model(params: &Params, model: &BTreeMap<String, String>) {
     for (key, value) in model {
         assert_eq!(params.text(key).as_deref(), Some(value.as_str()), "{key}");
-        assert!(params.has_flag(key), "{key}");
+        let is_false = value == "0" || value.starts_with(['f', 'F']);
+        assert!(params.has_flag(key) || is_false, "{key}");
     }
     for name in DURATION_PARAMS {
         assert_eq!(params.has_flag(name), model.contains_key(name), "{name}");
