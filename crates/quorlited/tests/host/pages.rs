@@ -53,6 +53,7 @@ pages! {
     shell "docs/guides/shell.md"
     testing "docs/guides/testing.md"
     transactions "docs/guides/transactions.md"
+    types "docs/guides/types.md"
     protocol "docs/internals/protocol.md"
     access_control "docs/operations/access-control.md"
     backup_and_restore "docs/operations/backup-and-restore.md"
