@@ -335,7 +335,7 @@ impl Params {
         Self { default_level, ..self }
     }
 
-    /// Returns whether a switch is on. As in rqlite, `pretty=false` also enables `pretty`, but [`OWN_SWITCHES`] follow
+    /// Returns whether a switch is on. As in rqlite, `pretty=false` also enables `pretty`, but `OWN_SWITCHES` follow
     /// their value.
     pub fn has_flag(&self, name: &str) -> bool {
         self.text(name)
