@@ -426,12 +426,16 @@ def test_rolling_upgrade(make_cluster, baseline, quorlited, shell, request):
         new_index = cluster.leader().applied()
         workload.wait_for_progress("upgraded all voters")
         verify(cluster)
-        check_outdated_replica(cluster, replica, quorlited, new_index)
+    upgraded = finish_workload(cluster, workload, during)
+    # This forces a purge of the leader's log, which would leave a gap in the archive under load.
+    check_outdated_replica(cluster, replica, quorlited, new_index)
+
+    with Workload(cluster) as workload:
         workload.wait_for_progress(f"upgraded {replica.name}")
         newcomer = start_replica(cluster, quorlited, "newcomer")
         request.addfinalizer(newcomer.kill)
     cluster.nodes += [replica, newcomer]
-    after = finish_workload(cluster, workload, during)
+    after = finish_workload(cluster, workload, upgraded)
     check_content(cluster.nodes, after.writes, after.transactions)
     for node in cluster.nodes:
         check_not_repaired(node)
