@@ -55,7 +55,7 @@ impl ProcessChecks {
             let mut findings = self.check_host_names();
             findings.extend(self.check_backup_age());
             if self.join_policy == JoinPolicy::Closed {
-                let description = "-node-verify-client has no CA file, so this node refuses new members";
+                let description = "-node-verify-client has no CA file, so this node rejects new members";
                 findings.push(Finding::new(ProblemKind::NodeCaMissing, description));
             }
             findings.extend(self.queries.find_stuck_reads());

@@ -236,7 +236,7 @@ async fn client_certificates_alone_prevent_a_bootstrap() {
     let args = Vec::from_iter(args.iter().map(String::as_str));
     let nodes =
         [0, 1].map(|nth| TestServer::spawn(&certificates.0.path().join(nth.to_string()), &addresses[nth], &args));
-    nodes[0].wait_for_log("new members are refused").await;
+    nodes[0].wait_for_log("new members are rejected").await;
 }
 
 #[tokio::test]

@@ -709,7 +709,7 @@ async fn omit_node_ca(expected: Expected) {
         "-node-verify-client",
     ];
     let node = TestServer::start(&dir, &args).await;
-    expected.assert_appears(&node, "refuses new members").await;
+    expected.assert_appears(&node, "rejects new members").await;
 }
 
 fn write_certificate(path: &Path, key: &KeyPair, not_after: SystemTime) {

@@ -2,7 +2,7 @@
 //!
 //! What a trigger wrote to an ordinary table, e.g. a counter, is among the captured rows, so running the opposite trigger
 //! would revert it twice. A virtual table, e.g. a full-text index, cannot be reverted as data, so its triggers must run.
-//! If they would not restore it, the undo rebuilds it from its external content, or is refused.
+//! If they would not restore it, the undo rebuilds it from its external content, or is rejected.
 
 use std::collections::BTreeSet;
 use std::slice;
@@ -38,7 +38,7 @@ impl From<Error> for Obstacle {
 }
 
 impl Obstacle {
-    /// Returns the virtual table whose rebuild removes this obstacle. Refuses the undo if there is none.
+    /// Returns the virtual table whose rebuild removes this obstacle. Rejects the undo if there is none.
     pub fn into_rebuild(self, schema: &Schema) -> Result<String, Error> {
         match self {
             Self::StaleTable { table, .. } if is_rebuildable(schema, &table) => Ok(table),
@@ -59,7 +59,7 @@ pub(super) struct TriggerRules<'s, 'a> {
 
 impl TriggerRules<'_, '_> {
     /// Returns the virtual tables to rebuild, because the entry wrote them other than through the trigger of an ordinary
-    /// table. Refuses if one of them cannot be rebuilt.
+    /// table. Fails if one of them cannot be rebuilt.
     pub fn check_direct_writes(&self, index: u64, writes: &BTreeSet<TableWrite>) -> Result<Vec<String>, Error> {
         let mut rebuilt = Vec::new();
         for TableWrite { table, trigger } in writes {

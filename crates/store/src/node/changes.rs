@@ -21,7 +21,7 @@ use crate::raft::log::evidence::Evidence;
 /// The entries that one leader has written in one term.
 #[derive(Clone, Copy, Debug)]
 pub struct LeadershipSpan {
-    /// A random number, which differs even if a node leads the same term again from a copy of its data directory.
+    /// A random number, which differs even if a copy of the data directory becomes the leader of the same term.
     pub key: u64,
     /// The index of the first entry.
     pub first_index: u64,
