@@ -32,6 +32,14 @@ pub enum Permission {
     Join,
     /// `join-read-only` or its synonym `join-read-replica`: join the cluster as a read replica.
     JoinReadReplica,
+    /// `promote`: make a read replica a voter.
+    Promote,
+    /// `demote`: make a voter a read replica.
+    Demote,
+    /// `optimize`: refresh the query planner's statistics.
+    Optimize,
+    /// `cdc-hwm-update`: allows nothing, because members trust each other. rqlite's users files contain it.
+    CdcHwmUpdate,
 }
 
 /// A set of permissions.
@@ -39,7 +47,7 @@ pub enum Permission {
 pub struct Permissions(u16);
 
 /// The permission names in the users file.
-const PERMISSION_NAMES: [(&str, Permissions); 14] = [
+const PERMISSION_NAMES: [(&str, Permissions); 18] = [
     ("all", Permissions::ALL),
     ("execute", Permission::Execute.to_set()),
     ("query", Permission::Query.to_set()),
@@ -54,6 +62,10 @@ const PERMISSION_NAMES: [(&str, Permissions); 14] = [
     ("join", Permission::Join.to_set()),
     ("join-read-only", Permission::JoinReadReplica.to_set()),
     ("join-read-replica", Permission::JoinReadReplica.to_set()),
+    ("promote", Permission::Promote.to_set()),
+    ("demote", Permission::Demote.to_set()),
+    ("optimize", Permission::Optimize.to_set()),
+    ("cdc-hwm-update", Permission::CdcHwmUpdate.to_set()),
 ];
 
 impl Permission {
@@ -80,6 +92,10 @@ impl Permission {
             Self::Ui => 1 << 9,
             Self::Join => 1 << 10,
             Self::JoinReadReplica => 1 << 11,
+            Self::Promote => 1 << 12,
+            Self::Demote => 1 << 13,
+            Self::Optimize => 1 << 14,
+            Self::CdcHwmUpdate => 1 << 15,
         })
     }
 }
