@@ -376,9 +376,6 @@ pub enum FlagSupport {
     Unsupported(&'static str),
 }
 
-const OTLP_IGNORED: FlagSupport = FlagSupport::Ignored(
-    "OTLP export is not implemented; scrape /metrics with the OpenTelemetry Collector's prometheus receiver instead",
-);
 const PROFILING_UNSUPPORTED: FlagSupport = FlagSupport::Unsupported("profiling");
 
 /// Defines a flag that this release implements.
@@ -450,9 +447,12 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("http-reads-max", Int, "1024", "maximum number of running and waiting reads; additional reads are rejected with status 503"),
     supported_flag("http-stall-timeout", Duration, "30s", "disconnect a client that makes no progress for this long while sending its request or receiving the response"),
     supported_flag("slow-query-threshold", Duration, "0s", "log statements that run for at least this long; 0 disables the slow query log"),
+    supported_flag("query-log", Text, "", "log statements with their parameter values: stderr for every statement, or the path to a JSON file with \
+         min_duration and no_expanded_sql (see docs/operations/monitoring.md)"),
     supported_flag("drain-timeout", Duration, "5s", "maximum time to wait for open transactions, in-flight requests and queued writes during graceful shutdown"),
     supported_flag("stop-delay", Duration, "1s", "time to keep serving requests after SIGTERM while /readyz returns 503, so that load balancers can stop \
          routing to this node"),
+    flag_with_support("http-pprof", Bool, "false", "serve Go profiles at /debug/pprof", FlagSupport::Ignored("Quorlite has no Go runtime; use perf to profile this process")),
     // Clustering.
     supported_flag("raft-addr", Text, "localhost:4002", "bind address for Raft and all other traffic between nodes"),
     supported_flag("raft-adv-addr", Text, "", "Raft address that this node advertises to other nodes; defaults to -raft-addr"),
@@ -476,6 +476,7 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("raft-reap-node-timeout", Duration, "0s", "automatically remove a voter that has been unreachable for this long; disabled if not set"),
     supported_flag("raft-reap-read-only-node-timeout", Duration, "0s", "automatically remove a read replica that has been unreachable for this long; disabled if not set"),
     supported_flag("cluster-connect-timeout", Duration, "30s", "timeout for connecting to another node"),
+    flag_with_support("node-max-request-size", Int, "1073741824", "maximum size in bytes of a request from another node", FlagSupport::Ignored("loads of any size are streamed between nodes")),
     // Raft and database tuning.
     supported_flag("raft-log-level", Text, "WARN", "log level: ERROR, WARN, INFO or DEBUG; informational messages such as leader changes are logged at every \
          level except ERROR"),
@@ -491,7 +492,7 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("raft-snap", Uint, "8192", "number of new Raft log entries that triggers a snapshot and log compaction; setting it also stops the node from \
          retaining additional entries for members that are offline"),
     supported_flag("raft-snap-wal-size", Uint, "4194304", "size of the SQLite WAL in bytes that triggers a checkpoint (four times as much on a busy leader); 0 means 8 MiB"),
-    flag_with_support("raft-snap-int", Duration, "10s", "interval between checks of the snapshot thresholds; must be 0 or at least 5ms", FlagSupport::Ignored("the snapshot and checkpoint thresholds are checked after every batch of entries")),
+    flag_with_support("raft-snap-int", Duration, "5s", "interval between checks of the snapshot thresholds; must be 0 or at least 5ms", FlagSupport::Ignored("the snapshot and checkpoint thresholds are checked after every batch of entries")),
     supported_flag("compress-snap-transport", Bool, "false", "compress the database snapshots that this node sends to other nodes"),
     supported_flag("fk", Bool, "false", "enforce foreign key constraints; applies when this node creates a cluster, or when you add \
          the flag on a single node (otherwise use quorlite settings)"),
@@ -516,7 +517,8 @@ pub const ALL_FLAGS: &[Flag] = &[
          waiting for the lock"),
     supported_flag("db-max-ro-conns", Int, "256", "maximum number of concurrent read-only SQLite connections; 0 means unlimited"),
     supported_flag("auto-vacuum-int", Duration, "0s", "interval at which the leader runs VACUUM on all nodes; 0 disables automatic VACUUM"),
-    flag_with_support("auto-optimize-int", Duration, "24h0m0s", "interval at which rqlite runs PRAGMA optimize", FlagSupport::Ignored("planner statistics change only when you run ANALYZE")),
+    supported_flag("auto-optimize-int", Duration, "0s", "interval at which the leader runs ANALYZE on the tables whose planner statistics are outdated, like POST /db/optimize; \
+         0 disables it"),
     supported_flag("extensions", Text, "", "comma-separated built-in SQLite extensions to load: uuid, vec (see docs/guides/extensions.md)"),
     supported_flag("extensions-path", Text, "", "comma-separated paths of SQLite extensions to load; each path is a shared library, or a directory, .zip or \
          .tar.gz archive of shared libraries (see docs/guides/extensions.md)"),
@@ -524,24 +526,26 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("write-queue-batch-size", Int, "128", "maximum number of queued write requests that are combined into one batch"),
     supported_flag("write-queue-timeout", Duration, "50ms", "maximum time to wait for more queued writes before a partial batch is submitted"),
     supported_flag("write-queue-tx", Bool, "false", "run each batch of queued writes in one transaction"),
+    flag_with_support("write-queue-retry", Int, "1", "number of retries of a failed batch of queued writes", FlagSupport::Ignored("a batch is retried until it succeeds, and is never applied twice")),
     // Data protection, streaming, observability.
     supported_flag("auto-backup", Text, "", "path to the configuration file for automatic backups and log archiving (see \
          docs/operations/backup-and-restore.md)"),
     supported_flag("auto-restore", Text, "", "path to a configuration file that specifies the backup to restore when a new node first starts"),
     supported_flag("cdc-config", Text, "", "destination for change data capture (CDC): a webhook URL, stdout, or the path to a configuration file (see \
          docs/guides/change-data-capture.md)"),
+    flag_with_support("cdc-as", Text, "", "user whose credentials accompany the CDC high-water mark", FlagSupport::Ignored("the members of a cluster authenticate each other with the cluster secret")),
     supported_flag("changes-age-max", Duration, "24h0m0s", "retention period for row changes in the change feed (/db/changes); changes that CDC has not yet delivered \
          are kept longer"),
     supported_flag("changes-bytes-max", Uint, "1073741824", "maximum disk space in bytes for captured row changes; the oldest changes are deleted first, but changes \
          that CDC has not yet delivered are deleted only if you set this flag; 0 means unlimited"),
-    flag_with_support("otlp-endpoint", Text, "", "address (host:port) of the OpenTelemetry Collector", OTLP_IGNORED),
-    flag_with_support("otlp-interval", Duration, "30s", "interval between OTLP metric exports", OTLP_IGNORED),
-    flag_with_support("otlp-metrics-interval", Duration, "30s", "alias for -otlp-interval", OTLP_IGNORED),
-    flag_with_support("otlp-insecure", Bool, "false", "connect to the OpenTelemetry Collector without TLS", OTLP_IGNORED),
-    flag_with_support("otlp-no-verify", Bool, "false", "skip verification of the OpenTelemetry Collector's certificate", OTLP_IGNORED),
-    flag_with_support("otlp-ca-cert", Text, "", "path to the CA certificates used to verify the OpenTelemetry Collector", OTLP_IGNORED),
-    flag_with_support("otlp-cert", Text, "", "path to the client certificate for the OpenTelemetry Collector", OTLP_IGNORED),
-    flag_with_support("otlp-key", Text, "", "path to the private key for -otlp-cert", OTLP_IGNORED),
+    supported_flag("otlp-endpoint", Text, "", "address (host:port) of an OpenTelemetry Collector to export metrics to over gRPC; disabled if not set"),
+    supported_flag("otlp-metrics-interval", Duration, "30s", "interval between OTLP metric exports"),
+    supported_flag("otlp-interval", Duration, "30s", "alias for -otlp-metrics-interval"),
+    supported_flag("otlp-insecure", Bool, "false", "connect to the OpenTelemetry Collector without TLS"),
+    supported_flag("otlp-no-verify", Bool, "false", "skip verification of the OpenTelemetry Collector's certificate (insecure)"),
+    supported_flag("otlp-ca-cert", Text, "", "path to the CA certificates used to verify the OpenTelemetry Collector; defaults to the system trust store"),
+    supported_flag("otlp-cert", Text, "", "path to the client certificate for the OpenTelemetry Collector"),
+    supported_flag("otlp-key", Text, "", "path to the private key for -otlp-cert"),
     flag_with_support("cpu-profile", Text, "", "path to write a CPU profile to", PROFILING_UNSUPPORTED),
     flag_with_support("mem-profile", Text, "", "path to write a memory profile to", PROFILING_UNSUPPORTED),
     supported_flag("memory-limit", Uint, "0", "maximum memory in bytes that this node may use; 0 uses the cgroup limit or the machine's memory, whichever \

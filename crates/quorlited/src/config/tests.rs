@@ -347,9 +347,9 @@ fn raft_timing_and_snapshot_flags_map_to_store_config() {
 #[test]
 fn ignored_flags_produce_warnings() {
     assert!(parse_valid_config("d").warnings.is_empty());
-    let warnings = parse_valid_config("-raft-snap-int 1s -otlp-endpoint collector:4317 -otlp-insecure d").warnings;
+    let warnings = parse_valid_config("-raft-snap-int 1s -http-pprof -write-queue-retry -1 d").warnings;
     assert_eq!(warnings.len(), 3);
-    assert!(warnings[2].contains("/metrics"), "{warnings:?}");
+    assert!(warnings[2].contains("never applied twice"), "{warnings:?}");
     assert!(warnings.iter().all(|warning| warning.contains("has no effect: ")));
 }
 

@@ -239,7 +239,8 @@ const RQLITE_FLAGS: &str = "version node-id http-addr http-adv-addr http-allow-o
     raft-snap-wal-size raft-snap-int compress-snap-transport fk db-max-ro-conns auto-vacuum-int auto-optimize-int \
     extensions-path write-queue-capacity write-queue-batch-size write-queue-timeout write-queue-tx auto-backup \
     auto-restore cdc-config otlp-endpoint otlp-interval otlp-insecure otlp-no-verify otlp-ca-cert otlp-cert otlp-key \
-    cpu-profile mem-profile trace-profile otlp-metrics-interval";
+    cpu-profile mem-profile trace-profile otlp-metrics-interval query-log write-queue-retry node-max-request-size \
+    cdc-as http-pprof";
 
 #[test]
 fn every_rqlite_flag_is_defined() {
