@@ -23,6 +23,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("raft-log", &["protocol", "mutation"]),
     ("net", &[]),
     ("http-guard", &[]),
+    ("telemetry", &["net"]),
     ("apply", &["sqlite", "protocol", "mutation"]),
     (
         "store",
@@ -50,6 +51,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "http-api",
         &[
             "http-guard",
+            "telemetry",
             "backup",
             "cluster",
             "service",
@@ -65,6 +67,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "quorlited",
         &[
             "http-api",
+            "telemetry",
             "cdc",
             "backup",
             "discovery",

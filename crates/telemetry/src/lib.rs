@@ -1,0 +1,1 @@
+//! Reports the metrics of a node to tools other than Prometheus.
