@@ -2,6 +2,7 @@
 
 use std::io::Write as _;
 
+use super::batch::{Batch, BatchLimit, TargetTable};
 use super::*;
 
 fn write_temp_file(suffix: &str, text: &str) -> tempfile::NamedTempFile {
