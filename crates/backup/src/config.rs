@@ -4,7 +4,7 @@
 //!  file ──► ConfigObject ──► AutoBackup, AutoRestore ──► Destination
 //! ```
 //!
-//! Server startup only warns about unknown fields and unset environment variables. `quorlited backup check` treats these
+//! Server startup only reports unknown fields and unset environment variables. `quorlited backup check` treats these
 //! warnings as errors. If such a mistake may have turned off encryption, the node starts, but stores nothing.
 
 use std::collections::BTreeSet;
@@ -20,8 +20,8 @@ use crate::error::Error;
 use crate::names::parse_stamped_name;
 use crate::repository::Repository;
 use crate::retention::Retention;
-use crate::storage::Destination;
 use crate::storage::encryption::EncryptionKey;
+use crate::storage::{Destination, server_encryption};
 use crate::target::Selector;
 
 #[cfg(test)]
@@ -30,7 +30,7 @@ mod tests;
 /// The newest supported configuration file version.
 const CONFIG_VERSION_MAX: u64 = 1;
 
-/// Default request timeout. It is long enough to upload an 8 MiB part at 1 Mbit/s.
+/// Default for how long a request may go without progress.
 const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Default interval between uploads of newly committed entries to the log archive (the `delay` field).
@@ -51,6 +51,9 @@ const BACKUP_ONLY_FIELDS: [&str; 6] = [
     "vacuum",
 ];
 
+/// Fields that an `-auto-backup` file has if it also serves as the `-auto-restore` file.
+const RESTORE_ONLY_FIELDS: [&str; 3] = ["continue_on_failure", "history", "retire_existing"];
+
 /// The parsed `-auto-backup` configuration.
 #[derive(Clone, Debug)]
 pub struct AutoBackup {
@@ -65,6 +68,8 @@ pub struct AutoBackup {
     pub(crate) archive_delay: Option<Duration>,
     pub(crate) repository: Arc<Repository>,
     pub(crate) limits: SchedulerLimits,
+    /// The paths of the unknown fields. The operator may rely on one of them, e.g. for encryption.
+    pub(crate) ignored_fields: Vec<String>,
 }
 
 /// The sizes and intervals of the scheduler that operators cannot configure. Tests lower them.
@@ -144,7 +149,10 @@ impl AutoBackup {
         if destination.keys.is_empty() {
             destination.key_mistake = find_key_mistake(fields, source.text);
         }
+        server_encryption::check(&fields.string("type")?, &fields.object("sub")?.unwrap_or_default())?;
+        let unknown_fields = fields.list_unknown_fields().into_iter().map(|field| field.path);
         Ok(Self {
+            ignored_fields: Vec::from_iter(unknown_fields.filter(|path| !RESTORE_ONLY_FIELDS.contains(&path.as_str()))),
             interval,
             is_compressed,
             is_timestamped,

@@ -249,7 +249,11 @@ impl Scheduler {
         // A follower reports this too, before it becomes the leader.
         let key_error = self.config.repository.destination.check_key().err();
         let key_finding = key_error.map(|error| Finding::new(ProblemKind::BackupFailing, error.to_string()));
-        self.reporter.report(findings.chain(key_finding));
+        let field_findings = self.config.ignored_fields.iter().map(|path| {
+            let description = format!("the field `{path}` of the -auto-backup file has no effect");
+            Finding::new(ProblemKind::BackupSettingIgnored, description)
+        });
+        self.reporter.report(findings.chain(key_finding).chain(field_findings));
         self.node().backups().publish_report(BackupReport {
             destination: own,
             status,

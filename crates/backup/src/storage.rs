@@ -16,6 +16,7 @@ mod google;
 pub(crate) mod mount;
 pub(crate) mod object;
 mod object_bucket;
+pub(crate) mod server_encryption;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -57,6 +57,7 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::BackupDestinationsDiffer, |it| omit_backup_flag(it).boxed_local()),
     (ProblemKind::BackupDestinationsDiffer, |it| use_local_backup_directories(it).boxed_local()),
     (ProblemKind::BackupDeletionFailing, |it| deny_deletions(it).boxed_local()),
+    (ProblemKind::BackupSettingIgnored, |it| add_unknown_backup_field(it).boxed_local()),
     (ProblemKind::ArchiveFailing, |it| fail_uploads(it, r#""interval": "24h", "continuous": true,"#, Fault::Hang).boxed_local()),
     (ProblemKind::ArchiveWaiting, |it| hang_backup_after_gap(it).boxed_local()),
     (ProblemKind::RestoreStalled, |it| hang_restore(it).boxed_local()),
@@ -290,6 +291,13 @@ async fn misspell_key_file(expected: Expected) {
     let config = write_directory_config(&temp_dir.path().join("backups"), r#""keyfile": "backup.key","#);
     let node = TestServer::start(&dir, &["-auto-backup", &config]).await;
     expected.assert_appears(&node, "`keyfile` is an unknown field").await;
+}
+
+async fn add_unknown_backup_field(expected: Expected) {
+    let (temp_dir, dir) = temp_data_dir();
+    let config = write_directory_config(&temp_dir.path().join("backups"), r#""storage_class": "COLD","#);
+    let node = TestServer::start(&dir, &["-auto-backup", &config]).await;
+    expected.assert_appears(&node, "`storage_class`").await;
 }
 
 async fn unmount_idle_backup_directory(expected: Expected) {

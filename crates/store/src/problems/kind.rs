@@ -277,6 +277,11 @@ problem_kinds! {
         "allow the backup credentials to delete objects",
         "docs/reference/backups.md#retention",
     }
+    BackupSettingIgnored("backup_setting_ignored", Warning, 0) {
+        "backup configuration has an unknown field",
+        "correct or remove the field in the -auto-backup file, and restart the node",
+        "docs/reference/backups.md#configuration",
+    }
     UnarchivedLogDiscarded("unarchived_log_discarded", Warning, 0) {
         "log entries were discarded before they were archived",
         "give the node more disk space or memory",
