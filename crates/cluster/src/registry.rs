@@ -35,7 +35,7 @@ use crate::search::add_discovery_watchdog;
 /// Maximum delay between reads of the leader key while a node is searching for its cluster.
 pub const KEY_READ_INTERVAL_MAX: Duration = Duration::from_secs(2);
 
-/// How often the leader rewrites the leader key, i.e. the key in Consul or etcd that identifies the leader.
+/// How often the leader checks and, if necessary, rewrites the key in Consul or etcd that identifies the leader.
 pub const KEY_WRITE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// How long a restarted member waits for a leader to contact it before it reads the leader key instead.
@@ -203,8 +203,8 @@ impl RegistrySearch<'_> {
     }
 }
 
-/// Writes the key when this node becomes the leader, and every [`KEY_WRITE_INTERVAL`] after that. Logs a warning if
-/// another cluster also writes the key. Runs until the task is aborted.
+/// Makes the key name this node when it becomes the leader, and every [`KEY_WRITE_INTERVAL`] after that. Logs a warning
+/// if another cluster also writes the key. Runs until the task is aborted.
 pub async fn publish_leader(node: Node, client: PeerClient, api_url: String, registry: Arc<dyn Registry>) {
     let mut last_write: Option<Instant> = None;
     let mut reported_conflict = String::new();
@@ -221,7 +221,13 @@ pub async fn publish_leader(node: Node, client: PeerClient, api_url: String, reg
         }
         watchdog.start();
         let previous = registry.read().await;
-        match registry.write(&make_leader_record(&node, &api_url)).await {
+        let record = make_leader_record(&node, &api_url);
+        // etcd keeps every revision until it is compacted, and rejects all writes once they fill its quota.
+        let written = match &previous {
+            Ok(Some(found)) if *found == record => Ok(()),
+            _ => registry.write(&record).await,
+        };
+        match written {
             Ok(()) => {
                 last_write = Some(Instant::now());
                 watchdog.clear();

@@ -2,6 +2,9 @@
 //!
 //! Nodes come and go while a cluster forms, so each lookup rereads the system's resolver configuration and bypasses
 //! caching.
+//!
+//! Name servers are queried in the order of resolv.conf(5). The first is often the only one that knows a private zone, so
+//! a public fallback is used only if the first fails or times out.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -17,10 +20,15 @@ use hickory_resolver::config::{
 use hickory_resolver::net::NetError;
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::RData;
+use hickory_resolver::system_conf::read_system_conf;
 use net::BoxFuture;
 use tokio::task::JoinSet;
 
-/// Minimum timeout for a DNS query. With the usual 5 s, a name server that takes that long would never be usable.
+#[cfg(test)]
+mod tests;
+
+/// Minimum timeout for a query to the last name server. With the usual 5 s, a server that takes that long would never be
+/// usable.
 const QUERY_TIMEOUT_MIN: Duration = Duration::from_secs(8);
 
 /// The default for both the `name` and `service` settings. It matches rqlite's default.
@@ -101,38 +109,28 @@ impl Dns {
         })
     }
 
-    fn build_resolver(&self) -> Result<TokioResolver, NetError> {
-        let mut builder = match self.server {
-            None => TokioResolver::builder_tokio()?,
-            Some(server) => {
-                let connection = |protocol| {
-                    let mut connection = ConnectionConfig::new(protocol);
-                    connection.port = server.port();
-                    connection
-                };
-                let connections = vec![connection(ProtocolConfig::Udp), connection(ProtocolConfig::Tcp)];
-                let server = NameServerConfig::new(server.ip(), true, connections);
-                let config = ResolverConfig::from_parts(None, Vec::new(), vec![server]);
-                TokioResolver::builder_with_config(config, TokioRuntimeProvider::default())
-            }
+    fn read_resolver_config(&self) -> Result<(ResolverConfig, ResolverOpts), NetError> {
+        let Some(server) = self.server else {
+            return Ok(read_system_conf().map_err(io::Error::other)?);
         };
-        let options: &mut ResolverOpts = builder.options_mut();
-        options.cache_size = 0;
-        options.timeout = options.timeout.max(QUERY_TIMEOUT_MIN);
-        // Use IPv6 only as a fallback. Otherwise a node with both an IPv4 and an IPv6 address would be counted twice.
-        options.ip_strategy = LookupIpStrategy::Ipv4thenIpv6;
-        builder.build()
+        let config = ResolverConfig::from_name_servers(vec![configure_name_server(server)]);
+        Ok((config, ResolverOpts::default()))
     }
 
     async fn resolve(&self) -> Result<Vec<String>, NetError> {
         match &self.query {
             DnsQuery::Static(addresses) => Ok(addresses.clone()),
-            DnsQuery::Name { name, port } => Ok(format_sorted_addresses(
-                resolve_host(&self.build_resolver()?, name, *port).await?,
-            )),
+            DnsQuery::Name { name, port } => {
+                let query = |resolver| async move { resolve_host(&resolver, name, *port).await };
+                Ok(format_sorted_addresses(
+                    query_in_order(self.read_resolver_config()?, query).await?,
+                ))
+            }
             DnsQuery::Service { name, service } => {
-                let resolver = self.build_resolver()?;
-                let lookup = resolver.srv_lookup(format!("_{service}._tcp.{name}")).await?;
+                let query = |resolver: TokioResolver| async move {
+                    Ok((resolver.srv_lookup(format!("_{service}._tcp.{name}")).await?, resolver))
+                };
+                let (lookup, resolver) = query_in_order(self.read_resolver_config()?, query).await?;
                 let mut all = Vec::new();
                 let mut unresolved = Vec::new();
                 // Resolve the hosts concurrently, so that a slow name server delays the result only once.
@@ -158,6 +156,45 @@ impl Dns {
             }
         }
     }
+}
+
+fn configure_name_server(address: SocketAddr) -> NameServerConfig {
+    let connection = |protocol| {
+        let mut connection = ConnectionConfig::new(protocol);
+        connection.port = address.port();
+        connection
+    };
+    let connections = vec![connection(ProtocolConfig::Udp), connection(ProtocolConfig::Tcp)];
+    NameServerConfig::new(address.ip(), true, connections)
+}
+
+/// Runs `query` with one name server after the other, until a server returns records or reports that there are none.
+///
+/// Hickory can keep the order too, but its timeout covers all servers, so it never gets past an unresponsive server.
+async fn query_in_order<T, F: Future<Output = Result<T, NetError>>>(
+    (config, mut options): (ResolverConfig, ResolverOpts),
+    query: impl Fn(TokioResolver) -> F,
+) -> Result<T, NetError> {
+    let fallback_timeout = options.timeout;
+    options.cache_size = 0;
+    options.timeout = options.timeout.max(QUERY_TIMEOUT_MIN);
+    // Use IPv6 only as a fallback. Otherwise a node with both an IPv4 and an IPv6 address would be counted twice.
+    options.ip_strategy = LookupIpStrategy::Ipv4thenIpv6;
+    let (domain, search, mut servers) = config.into_parts();
+    let build_resolver = |server| {
+        let config = ResolverConfig::from_parts(domain.clone(), search.clone(), vec![server]);
+        let builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
+        builder.with_options(options.clone()).build()
+    };
+    let last = servers.pop().ok_or(NetError::NoConnections)?;
+    for server in servers {
+        match tokio::time::timeout(fallback_timeout, query(build_resolver(server)?)).await {
+            Ok(Ok(found)) => return Ok(found),
+            Ok(Err(error)) if error.is_no_records_found() => return Err(error),
+            Ok(Err(_)) | Err(_) => {}
+        }
+    }
+    query(build_resolver(last)?).await
 }
 
 fn format_sorted_addresses(mut addresses: Vec<SocketAddr>) -> Vec<String> {

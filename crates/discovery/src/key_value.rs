@@ -29,7 +29,7 @@ const DEFAULT_CONSUL_ADDRESS: &str = "127.0.0.1:8500";
 /// The etcd configuration to use if `-disco-config` is not set.
 const DEFAULT_ETCD_CONFIG: &str = r#"{"endpoints": ["localhost:2379"]}"#;
 
-/// The default request timeout. It includes the host name lookup, which alone may take 5 s.
+/// The request timeout. It includes the host name lookup, which alone may take 5 s.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Maximum size of a response body. The record that describes the leader has a few hundred bytes.
@@ -181,7 +181,7 @@ impl Consul {
             ("partition", field_or_env(config, "partition", "CONSUL_PARTITION")?),
         ];
         Ok(Self {
-            endpoint: Endpoint::new(&format!("{scheme}://{address}"), &tls, REQUEST_TIMEOUT)?,
+            endpoint: Endpoint::new(&format!("{scheme}://{address}"), &tls, Duration::ZERO)?,
             address: without_credentials(&address).to_owned(),
             token,
             basic_auth,
@@ -333,7 +333,7 @@ impl Etcd {
             is_insecure: tls.flag("InsecureSkipVerify")?,
             ..TlsSettings::default()
         };
-        let timeout = config.duration_or("dial-timeout", REQUEST_TIMEOUT)?;
+        let connect_timeout = config.duration_or("dial-timeout", Duration::ZERO)?;
         let (username, password) = read_credentials(config)?;
         let endpoint = |address: String| {
             let url = if address.contains("://") {
@@ -343,7 +343,7 @@ impl Etcd {
             };
             Ok((
                 without_credentials(&address).to_owned(),
-                Endpoint::new(&url, &tls, timeout)?,
+                Endpoint::new(&url, &tls, connect_timeout)?,
             ))
         };
         Ok(Self {
@@ -370,8 +370,12 @@ impl Etcd {
         let mut token = None;
         if !self.username.is_empty() {
             let login = json!({"name": self.username, "password": self.password});
-            let response = post_to_etcd(endpoint, "auth/authenticate", &login, None).await?;
-            token = response["token"].as_str().map(str::to_owned);
+            token = match post_to_etcd(endpoint, "auth/authenticate", &login, None).await {
+                Ok(response) => response["token"].as_str().map(str::to_owned),
+                // Clients receive their credentials before the operator enables authentication.
+                Err(error) if error.to_string().contains("authentication is not enabled") => None,
+                Err(error) => return Err(error),
+            };
         }
         post_to_etcd(endpoint, method, request, token).await
     }
@@ -440,13 +444,17 @@ struct Endpoint {
 }
 
 impl Endpoint {
-    /// Creates a client for the server at `url`. Only the scheme, host and port are used.
-    fn new(url: &str, tls: &TlsSettings, timeout: Duration) -> ConfigResult<Self> {
+    /// Creates a client for the server at `url`. Only the scheme, host and port are used. A `connect_timeout` of zero
+    /// means that connecting has no timeout of its own.
+    fn new(url: &str, tls: &TlsSettings, connect_timeout: Duration) -> ConfigResult<Self> {
         let parsed = Url::parse(url).ok().filter(Url::has_host);
         let address = without_credentials(url);
         let parsed = parsed.ok_or_else(|| format!("invalid server address {address}: expected host:port"))?;
-        let (builder, url) = tls.configure_client(parsed)?;
-        let client = builder.timeout(timeout).build();
+        let (mut builder, url) = tls.configure_client(parsed)?;
+        if !connect_timeout.is_zero() {
+            builder = builder.connect_timeout(connect_timeout);
+        }
+        let client = builder.timeout(connect_timeout + REQUEST_TIMEOUT).build();
         let client = client.map_err(|error| format!("could not configure TLS: {}", error_chain(&error)))?;
         Ok(Self { client, url })
     }

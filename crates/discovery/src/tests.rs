@@ -3,6 +3,9 @@
 use std::time::Duration;
 
 use cluster::search_status::{ClusterSearchStatus, DiscoverySource};
+use http_wire::{Request, Response};
+use tokio::io::{AsyncWriteExt, BufReader};
+use tokio::net::TcpListener;
 
 use crate::{DiscoveryBackend, DiscoveryMode, DiscoveryOptions, open};
 
@@ -128,4 +131,35 @@ async fn config_file_is_read_and_unreachable_server_is_reported() {
     let error = read.unwrap_err().to_string();
     assert!(error.starts_with(&format!("{closed}: ")), "{error}");
     assert_eq!(status.discovery().unwrap().last_error, Some(error));
+}
+
+/// Source: <https://pkg.go.dev/go.etcd.io/etcd/client/v3#Config> and
+/// <https://pkg.go.dev/go.etcd.io/etcd/api/v3/v3rpc/rpctypes#ErrGRPCAuthNotEnabled>.
+#[tokio::test]
+async fn etcd_may_have_authentication_off_and_respond_after_the_dial_timeout() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    tokio::spawn(async move {
+        loop {
+            let mut stream = BufReader::new(listener.accept().await.unwrap().0);
+            let request = Request::read_async(&mut stream).await.unwrap();
+            let response = if request.target == "/v3/auth/authenticate" {
+                Response::new(
+                    400,
+                    r#"{"code":9,"message":"etcdserver: authentication is not enabled"}"#,
+                )
+            } else {
+                tokio::time::sleep(Duration::from_millis(1100)).await;
+                Response::new(200, r#"{"header":{}}"#)
+            };
+            let response = response.with_header("Connection", "close");
+            stream.write_all(&response.encode_head()).await.unwrap();
+            stream.write_all(&response.body).await.unwrap();
+        }
+    });
+    let config = format!(r#"{{"endpoints":["{address}"],"username":"app","password":"x","dial-timeout":"1s"}}"#);
+    let DiscoveryBackend::Registry(registry) = open_backend(DiscoveryMode::Etcd, &config).unwrap().0 else {
+        panic!("expected a registry")
+    };
+    assert_eq!(registry.read().await.unwrap(), None);
 }

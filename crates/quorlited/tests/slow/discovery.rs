@@ -178,6 +178,28 @@ async fn cluster_forms_and_grows_with_etcd() {
     assert!(value["addr"].is_string() && value["api_addr"].is_string(), "{value}");
 }
 
+/// etcd keeps every revision by default. Source: <https://etcd.io/docs/v3.5/op-guide/maintenance/>.
+#[tokio::test]
+async fn leader_does_not_rewrite_an_unchanged_key() {
+    let store = FakeKvStore::start().await;
+    let config = format!(r#"{{"endpoints":["{}"]}}"#, store.address);
+    let machine = Machine::new(
+        "n1",
+        Addresses::free(),
+        &["-disco-mode=etcd-kv", "-disco-config", &config],
+    );
+    let node = machine.start();
+    test_wait::wait_until("the leader's key", || store.count_requests("/v3/kv/put") == 1).await;
+    node.stop().await;
+    // A leader checks the key as soon as it is elected.
+    let reads = store.count_requests("/v3/kv/range");
+    let node = machine.start();
+    node.wait_ready().await;
+    tokio::time::sleep(std::time::Duration::from_secs(2)).await;
+    assert!(store.count_requests("/v3/kv/range") > reads);
+    assert_eq!(store.count_requests("/v3/kv/put"), 1);
+}
+
 fn make_four_machines(args: &[&str]) -> [Machine; 4] {
     ["n1", "n2", "n3", "n4"].map(|name| Machine::new(name, Addresses::free(), args))
 }

@@ -21,6 +21,8 @@ type Keys = Mutex<BTreeMap<String, Vec<u8>>>;
 pub struct FakeKvStore {
     pub address: String,
     keys: Arc<Keys>,
+    /// The path of each request.
+    paths: Arc<Mutex<Vec<String>>>,
     serving: JoinHandle<()>,
 }
 
@@ -30,18 +32,33 @@ impl FakeKvStore {
         let address = listener.local_addr().unwrap().to_string();
         let keys = Arc::<Keys>::default();
         let known = Arc::clone(&keys);
+        let paths = Arc::<Mutex<Vec<String>>>::default();
+        let seen = Arc::clone(&paths);
         let serving = tokio::spawn(async move {
             loop {
                 let (socket, _) = listener.accept().await.unwrap();
                 let known = Arc::clone(&known);
-                let service = service_fn(move |request| handle_request(request, Arc::clone(&known)));
+                let seen = Arc::clone(&seen);
+                let service = service_fn(move |request: Request<Incoming>| {
+                    seen.lock().push(request.uri().path().to_owned());
+                    handle_request(request, Arc::clone(&known))
+                });
                 // Ignore connection errors, because clients may disconnect at any time.
                 tokio::spawn(
                     hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(socket), service),
                 );
             }
         });
-        Self { address, keys, serving }
+        Self {
+            address,
+            keys,
+            paths,
+            serving,
+        }
+    }
+
+    pub fn count_requests(&self, path: &str) -> usize {
+        self.paths.lock().iter().filter(|seen| *seen == path).count()
     }
 
     /// Asserts that the store has exactly one key, and returns that key and its value.
