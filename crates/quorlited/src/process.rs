@@ -214,7 +214,7 @@ pub fn notify_systemd(state: ServiceState) {
     let send = || -> io::Result<usize> {
         let sender = UnixDatagram::unbound()?;
         sender.set_nonblocking(true)?;
-        sender.send_to(text.as_bytes(), &socket)
+        sender.send_to_addr(text.as_bytes(), &platform::parse_socket_address(&socket)?)
     };
     if let Err(error) = send() {
         warn!(%error, socket = %socket.display(), text, "could not notify systemd (NOTIFY_SOCKET)");

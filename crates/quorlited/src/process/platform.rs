@@ -1,5 +1,7 @@
 //! The process settings that differ between Linux and macOS.
 
+use std::ffi::OsStr;
+use std::os::unix::net::SocketAddr;
 use std::process::Command;
 use std::{fs, io};
 
@@ -27,4 +29,13 @@ pub(super) fn highest_open_file_limit(limit: Rlimit) -> Option<u64> {
         return limit.current.map(|current| current.max(allowed));
     }
     limit.maximum
+}
+
+/// Parses the address of a Unix socket. On Linux, a leading `@` selects the abstract namespace.
+pub(super) fn parse_socket_address(address: &OsStr) -> io::Result<SocketAddr> {
+    #[cfg(target_os = "linux")]
+    if let Some(name) = address.as_encoded_bytes().strip_prefix(b"@") {
+        return std::os::linux::net::SocketAddrExt::from_abstract_name(name);
+    }
+    SocketAddr::from_pathname(address)
 }

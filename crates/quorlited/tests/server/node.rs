@@ -318,6 +318,19 @@ async fn systemd_is_notified_of_readiness_and_shutdown() {
     assert_eq!(server.wait_for_exit().await.code(), Some(0));
 }
 
+/// Source: <https://www.freedesktop.org/software/systemd/man/latest/sd_notify.html>.
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn systemd_is_notified_through_an_abstract_socket() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let systemd = tokio::net::UnixDatagram::bind(format!("\0{}", dir.display())).unwrap();
+    let setup = format!("export NOTIFY_SOCKET='@{}'", dir.display());
+    let _server = TestServer::start_in_shell(&setup, &[], &dir, &[]).await;
+    let mut text = [0; 64];
+    let received = tokio::time::timeout(TEST_TIMEOUT, systemd.recv(&mut text)).await;
+    assert_eq!(&text[..received.unwrap().unwrap()], b"READY=1");
+}
+
 #[tokio::test]
 async fn queued_writes_are_drained_at_shutdown() {
     let (_temp_dir, dir) = temp_data_dir();
