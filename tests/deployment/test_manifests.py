@@ -15,6 +15,7 @@ import stat
 import subprocess
 import sys
 import zipfile
+from pathlib import Path
 
 import pytest
 import yaml
@@ -109,6 +110,19 @@ def test_scaling():
     small, large = (render(f"--set=replicaCount={count},readReplicaCount={count}") for count in (1, 5))
     for name in ("quorlite", "quorlite-replica"):
         assert pod_template(small, name) == pod_template(large, name), f"scaling changes the pod template of {name}"
+
+
+def test_labels_of_a_version_with_build_metadata(tmp_path: Path) -> None:
+    """Flux appends a digest to the version: https://fluxcd.io/flux/components/source/helmcharts/#reconcile-strategy.
+
+    The rule for labels is at https://kubernetes.io/docs/concepts/overview/working-with-objects/labels/.
+    """
+    version = "1.2.3+" + "a." * 40 + "a"
+    output(tools.helm(), "package", CHART, "--version", version, "--app-version", version, "--destination", tmp_path)
+    (chart,) = tmp_path.glob("*.tgz")
+    for document in documents(output(tools.helm(), "template", "quorlite", chart, "--kube-version", KUBERNETES_MIN)):
+        for label in document["metadata"]["labels"].values():
+            assert re.fullmatch(r"[A-Za-z0-9]([\w.-]{0,61}[A-Za-z0-9])?", label), f"{label} is not a valid label"
 
 
 def test_hook():
