@@ -39,6 +39,9 @@ use crate::route::EarlierAttempts;
 use crate::service::{Service, ServiceInner};
 use crate::sql::Execute;
 
+#[cfg(test)]
+mod tests;
+
 /// Timeout for one attempt to send a batch.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -287,7 +290,11 @@ fn to_failed_result(error: &Error) -> QueueResult {
 fn reply_to_batch_result(reply: WriteReply, origin: &BatchOrigin) -> QueueResult {
     // A batch is not sent again after an abort entry, so a used key means that the batch was executed.
     if matches!(reply.outcome(), ReplyOutcome::Summarized | ReplyOutcome::Evicted) {
-        return QueueResult::Applied(reply.index);
+        let summary = reply.error.and_then(|failure| failure.summary);
+        return match summary {
+            Some(summary) if summary.first_error.is_none() => QueueResult::Applied(reply.index),
+            Some(_) | None => QueueResult::ResultsLost(reply.index),
+        };
     }
     let Some(failure) = reply.error else {
         let results = reply.outcomes.iter().enumerate();

@@ -209,6 +209,7 @@ impl WriteQueue {
     pub(crate) fn count_batch(&self, result: &QueueResult) {
         match result {
             QueueResult::Applied(_)
+            | QueueResult::ResultsLost(_)
             | QueueResult::StatementsFailed { .. }
             | QueueResult::EarlierWriteDropped { .. } => self.applied_batches.inc(),
             QueueResult::Failed { .. } => self.failed_batches.inc(),
@@ -258,7 +259,10 @@ impl WriteQueue {
                 state.last_dropped = request.sequence;
                 result.clone()
             }
-            QueueResult::Applied(index) => state.result_after_earlier_writes(&request, index),
+            QueueResult::ResultsLost(_) if request.statement_count > 0 => result.clone(),
+            QueueResult::Applied(index) | QueueResult::ResultsLost(index) => {
+                state.result_after_earlier_writes(&request, index)
+            }
             QueueResult::StatementsFailed {
                 index,
                 ref errors,
@@ -338,6 +342,8 @@ pub enum QueueResult {
         /// Whether the other statements had no effect either.
         is_rolled_back: bool,
     },
+    /// The batch was executed at this log index, but its results were not kept, and a statement may have failed.
+    ResultsLost(u64),
     /// The request was applied, but a write that was in the queue when the request arrived was dropped.
     EarlierWriteDropped {
         /// The sequence number of the last such write.

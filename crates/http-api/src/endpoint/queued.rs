@@ -6,7 +6,7 @@ use std::pin::pin;
 use bytes::Bytes;
 use hyper::StatusCode;
 use memory::Share;
-use protocol::request::Statement;
+use protocol::request::{REPLY_NOT_KEPT, Statement};
 use service::queue::{BODY_BYTES_MAX, QueueResult, QueuedWrite};
 use service::{Error, FailureKind, OUTCOME_UNKNOWN};
 use store::Node;
@@ -30,6 +30,9 @@ const QUEUED_WRITE_DROPPED: &str = "queued_write_dropped";
 
 /// The error message when the write queue is full.
 const QUEUE_FULL_MESSAGE: &str = "too many queued writes; try again later";
+
+const RESULTS_LOST_MESSAGE: &str = "the request was executed, but its results were not kept, and a statement may have failed; use a query \
+     to check its effect";
 
 const KEY_MESSAGE: &str = "a queued write cannot have an idempotency key; remove the key or the queue parameter";
 
@@ -183,6 +186,13 @@ async fn wait_for_queued_write(
             let mut response = queued_write_response(request, queued.sequence, Some(failed));
             response.index = index;
             response
+        }
+        Ok(Ok(QueueResult::ResultsLost(index))) => {
+            let failed = (RESULTS_LOST_MESSAGE.to_owned(), REPLY_NOT_KEPT.to_owned());
+            ApiResponse {
+                index,
+                ..queued_write_response(request, queued.sequence, Some(failed))
+            }
         }
         Ok(Ok(QueueResult::Failed { message, code })) => {
             queued_write_response(request, queued.sequence, Some((message, code)))
