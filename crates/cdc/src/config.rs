@@ -7,15 +7,19 @@ use common::Backoff;
 use common::config_file::{ConfigObject, ConfigResult, read_file};
 use net::http_client::TlsSettings;
 use regex::Regex;
-use reqwest::redirect::Policy;
-use reqwest::{Client, Url};
+use reqwest::redirect::{Action, Attempt, Policy};
+use reqwest::{Client, StatusCode, Url};
 use serde_json::{Value, json};
+use tracing::warn;
 
 #[cfg(test)]
 mod tests;
 
 /// The endpoint value that selects standard output.
 const STDOUT_ENDPOINT: &str = "stdout";
+
+/// Limits the redirects of one delivery attempt.
+const REQUESTS_PER_ATTEMPT_MAX: usize = 10;
 
 const DEFAULT_BATCH_GROUPS_MAX: usize = 10;
 const DEFAULT_BATCH_DELAY_MAX: Duration = Duration::from_millis(200);
@@ -45,8 +49,8 @@ pub struct Config {
     pub batch_delay_max: Duration,
     /// How often nodes exchange the high watermark, which is the log index of the last delivered entry.
     pub watermark_interval: Duration,
-    /// Maximum number of delivery attempts before a document is dropped, or `None` for no limit.
-    pub attempts_max: Option<u64>,
+    /// Maximum number of attempts after the first before a document is dropped, or `None` for no limit.
+    pub retries_max: Option<u64>,
     /// The delays between delivery attempts.
     pub backoff: Backoff,
 }
@@ -103,6 +107,11 @@ impl Config {
         let table_filter = fields.raw_string("table_filter")?.map(|pattern| {
             Regex::new(&pattern).map_err(|_| format!("table_filter {pattern:?} is not a valid regular expression"))
         });
+        if fields.field("transmit_max_retries", "an integer", Value::as_i64)? == Some(0) {
+            warn!(
+                "transmit_max_retries is 0, which means no limit; unlike rqlite, this node does not drop changes after one attempt"
+            );
+        }
         let watermark_interval = fields.duration_or("high_watermark_interval", DEFAULT_WATERMARK_INTERVAL)?;
         Ok(Self {
             endpoint: build_endpoint(fields)?,
@@ -114,7 +123,7 @@ impl Config {
             }),
             batch_delay_max: fields.duration_or("max_batch_delay", DEFAULT_BATCH_DELAY_MAX)?,
             watermark_interval: watermark_interval.max(WATERMARK_INTERVAL_MIN),
-            attempts_max: positive("transmit_max_retries")?,
+            retries_max: positive("transmit_max_retries")?,
             backoff: parse_backoff(fields)?,
         })
     }
@@ -157,9 +166,26 @@ fn build_endpoint(fields: &ConfigObject) -> ConfigResult<CdcEndpoint> {
         is_insecure: tls.flag("insecure_skip_verify")?,
     };
     let (builder, url) = tls.configure_client(url)?;
-    let client = builder.redirect(Policy::none()).timeout(timeout).build();
+    // A `Referer` would pass a token in the URL on to the target of a redirect.
+    let builder = builder.redirect(Policy::custom(decide_redirect)).referer(false);
+    let client = builder.timeout(timeout).build();
     let client = client.map_err(|error| format!("could not configure TLS for the webhook: {error}"))?;
     Ok(CdcEndpoint::Webhook { client, url })
+}
+
+/// Follows only the redirects that keep the document, and that do not give up TLS.
+fn decide_redirect(attempt: Attempt<'_>) -> Action {
+    let keeps_body = matches!(
+        attempt.status(),
+        StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT
+    );
+    let was_encrypted = attempt.previous().iter().any(|url| url.scheme() == "https");
+    let loses_tls = was_encrypted && attempt.url().scheme() != "https";
+    if keeps_body && !loses_tls && attempt.previous().len() < REQUESTS_PER_ATTEMPT_MAX {
+        attempt.follow()
+    } else {
+        attempt.stop()
+    }
 }
 
 /// An error in `-cdc-config`.

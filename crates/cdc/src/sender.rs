@@ -5,7 +5,7 @@
 //!
 //! Only one document is in flight at a time. It is retried until it is delivered, or is dropped once it reaches the
 //! attempt limit. The high watermark, which is the log index of the last delivered entry, advances when a document has
-//! been delivered, and also past entries that contain no changes to deliver.
+//! been delivered or dropped, and also past entries that contain no changes to deliver.
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -220,8 +220,9 @@ impl CdcSender {
                 _ => self.deliver(document.json.out.take(), stop).await,
             };
             match delivery {
-                DeliveryOutcome::Delivered => changes.set_delivered(document.complete_through),
-                DeliveryOutcome::Dropped => {}
+                DeliveryOutcome::Delivered | DeliveryOutcome::Dropped => {
+                    changes.set_delivered(document.complete_through)
+                }
                 DeliveryOutcome::Interrupted => return,
             }
         }
@@ -345,7 +346,7 @@ impl CdcSender {
             if attempts == 1 {
                 warn!(error, "could not deliver row changes; retrying");
             }
-            if self.config.attempts_max.is_some_and(|limit| attempts >= limit) {
+            if self.config.retries_max.is_some_and(|limit| attempts > limit) {
                 warn!(
                     error,
                     attempts,

@@ -20,7 +20,7 @@ fn stdout_or_url_as_flag_value_uses_default_settings() {
         (10, Duration::from_millis(200))
     );
     assert_eq!(
-        (config.attempts_max, config.backoff.next_delay()),
+        (config.retries_max, config.backoff.next_delay()),
         (None, Duration::from_secs(1))
     );
     let config = Config::read("http://me:secret@sink.lan/ingest").unwrap();
@@ -38,7 +38,7 @@ fn durations_and_policies_accept_numbers_or_strings() {
     assert_eq!(config.batch_delay_max, Duration::from_millis(500));
     assert_eq!([(); 2].map(|()| config.backoff.next_delay().as_millis()), [500, 1000]);
     assert_eq!(config.watermark_interval, Duration::from_secs(2));
-    assert_eq!((config.batch_groups_max, config.attempts_max), (50, None));
+    assert_eq!((config.batch_groups_max, config.retries_max), (50, None));
     assert!(!config.table_filter.unwrap().is_match("old_orders"));
 }
 

@@ -28,6 +28,10 @@ pub enum WebhookMode {
     Healthy,
     Failing,
     Hanging,
+    /// Fails one request, and is then healthy.
+    FailingOnce,
+    /// Redirects to `/moved` with this status, and is healthy there.
+    Redirecting(u16),
 }
 
 /// A webhook endpoint that records the JSON documents that it accepts.
@@ -61,13 +65,27 @@ impl TestWebhook {
 
     async fn handle(self, request: Request<Incoming>) -> Result<Response<Full<Bytes>>, !> {
         assert_eq!(request.headers()["content-type"], "application/json");
+        assert!(!request.headers().contains_key("referer"));
+        let is_redirected = request.uri().path() == "/moved";
         let body = request.into_body().collect().await.unwrap().to_bytes();
-        let mode = *self.mode.lock();
+        let mode = if is_redirected {
+            WebhookMode::Healthy
+        } else {
+            *self.mode.lock()
+        };
         let mut response = Response::new(Full::default());
         match mode {
             WebhookMode::Healthy => self.documents.lock().push(serde_json::from_slice(&body).unwrap()),
             WebhookMode::Failing => *response.status_mut() = hyper::StatusCode::INTERNAL_SERVER_ERROR,
             WebhookMode::Hanging => std::future::pending().await,
+            WebhookMode::FailingOnce => {
+                self.set_mode(WebhookMode::Healthy);
+                *response.status_mut() = hyper::StatusCode::SERVICE_UNAVAILABLE;
+            }
+            WebhookMode::Redirecting(status) => {
+                *response.status_mut() = status.try_into().unwrap();
+                response.headers_mut().insert("location", "/moved".parse().unwrap());
+            }
         }
         Ok(response)
     }
@@ -129,6 +147,32 @@ async fn write_is_delivered_to_a_webhook() {
     let status = status.await.json();
     assert_eq!(status["cdc"]["fifo"], json!({"has_next": false, "length": 0}));
     assert_eq!(status["store"]["cdc"], json!({"enabled": true, "registered": true}));
+}
+
+#[tokio::test]
+async fn delivery_is_retried_once_and_follows_only_redirects_that_keep_the_body() {
+    let sink = TestWebhook::start(WebhookMode::Healthy).await;
+    let (temp_dir, dir) = temp_data_dir();
+    let path = temp_dir.path().join("cdc.json");
+    let config = json!({"endpoint": sink.url, "transmit_max_retries": 1, "transmit_min_backoff": "20ms", "max_batch_delay": "1ms"});
+    std::fs::write(&path, config.to_string()).unwrap();
+    let server = TestServer::start(&dir, &["-cdc-config", path.to_str().unwrap()]).await;
+    server.post_text("/db/execute", CREATE_TABLE).await;
+    let mut expected = Vec::new();
+    for (mode, is_delivered) in [
+        (WebhookMode::FailingOnce, true),
+        (WebhookMode::Redirecting(307), true),
+        (WebhookMode::Redirecting(302), false),
+        (WebhookMode::Redirecting(308), true),
+    ] {
+        sink.set_mode(mode);
+        let index = insert_rows(&server, 1).await.remove(0);
+        server
+            .wait_for("/status", |response| response.json()["cdc"]["highwater_mark"] == index)
+            .await;
+        expected.extend(is_delivered.then_some(index));
+        assert_eq!(delivered_indexes(&sink), expected);
+    }
 }
 
 #[tokio::test]
