@@ -118,12 +118,17 @@ impl LibraryCollector<'_> {
         let mut archive = tar::Archive::new(MultiGzDecoder::new(file));
         for member in archive.entries()? {
             let mut member = member?;
-            let name = String::from_utf8_lossy(&member.path_bytes()).into_owned();
+            let path = String::from_utf8_lossy(&member.path_bytes()).into_owned();
+            // `tar -C DIR .` stores the directory itself, and puts it before each name.
+            let name = path.strip_prefix("./").unwrap_or(&path);
+            if matches!(name, "" | ".") {
+                continue;
+            }
             ensure!(
                 member.header().entry_type().is_file(),
                 "archive entry {name} is not a regular file; {FLAT_ARCHIVE_HINT}"
             );
-            self.add_library(&name, &mut member)?;
+            self.add_library(name, &mut member)?;
         }
         Ok(())
     }

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use launcher::{Addresses, TestServer};
+use tar::EntryType;
 use zip::write::SimpleFileOptions;
 
 use crate::support::cluster::{QUICK_JOIN_FLAGS, TestCluster};
@@ -205,7 +206,18 @@ async fn libraries_load_from_files_directories_and_archives() {
     archive.finish().unwrap();
     let packed = archives.path().join("packed");
     let mut archive = tar::Builder::new(GzEncoder::new(File::create(&packed).unwrap(), Compression::fast()));
-    archive.append_path_with_name(&library, "twice.so").unwrap();
+    // These are the entries of `tar -C DIR .`. The builder would remove the dots.
+    for (name, kind, content) in [
+        ("./", EntryType::Directory, &[][..]),
+        ("./twice.so", EntryType::Regular, &bytes),
+    ] {
+        let mut header = tar::Header::new_old();
+        header.as_old_mut().name[..name.len()].copy_from_slice(name.as_bytes());
+        header.set_entry_type(kind);
+        header.set_size(content.len() as u64);
+        header.set_cksum();
+        archive.append(&header, content).unwrap();
+    }
     archive.into_inner().unwrap().finish().unwrap();
 
     let (_temp_dir, dir) = temp_data_dir();
