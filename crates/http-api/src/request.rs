@@ -26,7 +26,7 @@ use store::Node;
 
 use crate::ApiState;
 use crate::json::reader::{count_items, count_statement_items};
-use crate::json::results::{ResponseStyle, ResponseTail};
+use crate::json::results::{ErrorMembers, ResponseStyle, ResponseTail};
 use crate::next_step::NextStep;
 use crate::response::{self, ApiResponse, revoked_response};
 
@@ -461,6 +461,11 @@ impl Params {
             stored_values,
             lossy_text: self.has_flag("lossy_text"),
             sqlite_code: self.has_flag("sqlite_code"),
+            errors: match self.bytes("errors") {
+                Some(b"v1" | b"V1") => ErrorMembers::V1,
+                Some(b"v2" | b"V2") => ErrorMembers::V2,
+                _ => ErrorMembers::Both,
+            },
         }
     }
 

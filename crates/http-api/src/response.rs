@@ -14,6 +14,7 @@ use hyper::StatusCode;
 use hyper::body::{Body, Frame, SizeHint};
 use hyper::header::{HeaderMap, HeaderValue};
 use memory::{Exhausted, OutputBuffer, Share};
+use protocol::error::SqlError;
 use protocol::request::{KEY_REUSED, REPLY_NOT_KEPT, RequestFailure};
 use serde::Serialize;
 use serde_json::ser::{PrettyFormatter, Serializer};
@@ -146,7 +147,6 @@ impl ApiResponse {
             StatusCode::GATEWAY_TIMEOUT => NextStep::Resend,
             StatusCode::BAD_GATEWAY => NextStep::ResendHere,
             _ if self.is_rejected_for_space() => self.next_step,
-            // For example, the results of a write that was committed could not be encoded.
             status if status.is_server_error() => NextStep::Unknown,
             _ => self.next_step,
         }
@@ -322,12 +322,12 @@ pub fn failed_with_status(status: StatusCode, style: ResponseStyle, tail: &Respo
         && let Some(error) = tail.error.as_deref()
         && !ERRORS_WITHOUT_RESULT.contains(&error)
     {
-        results.repeat_request_error(error);
+        results.repeat_request_error(SqlError::with_code(tail.sqlite_code, error));
     }
     ApiResponse {
         status,
         next_step: NextStep::for_error_code(tail.code.as_deref()),
-        ..finish_results(results, tail)
+        ..ApiResponse::json(results.finish(tail))
     }
 }
 
@@ -335,14 +335,6 @@ pub fn failed_with_status(status: StatusCode, style: ResponseStyle, tail: &Respo
 pub fn without_results(style: ResponseStyle, tail: &ResponseTail) -> ApiResponse {
     ApiResponse {
         next_step: NextStep::for_error_code(tail.code.as_deref()),
-        ..finish_results(ResultsWriter::new(style, ElementShape::Mixed), tail)
-    }
-}
-
-/// Appends `tail` to `results` and returns the JSON as a response, or status 500 if a value could not be encoded.
-pub fn finish_results(results: ResultsWriter, tail: &ResponseTail) -> ApiResponse {
-    match results.finish(tail) {
-        Ok(bytes) => ApiResponse::json(bytes),
-        Err(unencodable) => ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, unencodable),
+        ..ApiResponse::json(ResultsWriter::new(style, ElementShape::Mixed).finish(tail))
     }
 }

@@ -434,7 +434,7 @@ fn into_http_response(state: &ApiState, response: ApiResponse, allow_origin: Opt
     headers.insert(NEXT_STEP_HEADER.clone(), next_step.header_value());
     headers.insert(
         header::ACCESS_CONTROL_ALLOW_METHODS,
-        const { HeaderValue::from_static("OPTIONS, GET, POST") },
+        const { HeaderValue::from_static("OPTIONS, GET, POST, DELETE") },
     );
     let allowed_headers = if state.ingress.access.is_enabled() {
         headers.insert(

@@ -496,6 +496,17 @@ impl WriteReply {
         }
     }
 
+    /// Calls [`StatementResult::clear_stale_counters`] for each result. `before` is the session's counters before the
+    /// request.
+    pub fn clear_stale_counters(&mut self, mut before: SessionCounters) {
+        for result in &mut self.outcomes {
+            if let Some(after) = result.counters {
+                result.clear_stale_counters(before, after);
+                before = after;
+            }
+        }
+    }
+
     /// Creates the reply for a request that failed as a whole.
     pub fn failed(message: impl Into<String>, code: impl Into<String>) -> Self {
         Self {
@@ -651,6 +662,16 @@ pub struct StatementResult {
 }
 
 impl StatementResult {
+    /// Clears the counters of a statement that has changed no row, because SQLite still reports those of an earlier
+    /// statement. Only for a result on its way to the client, because the hashes cover the original counters.
+    pub fn clear_stale_counters(&mut self, before: SessionCounters, after: SessionCounters) {
+        if let Some(OutcomeKind::Changes(changes)) = &mut self.kind
+            && before.total_changes == after.total_changes
+        {
+            *changes = WriteCounters::default();
+        }
+    }
+
     /// Creates a result with no execution time recorded.
     pub fn new(kind: OutcomeKind) -> Self {
         Self {

@@ -189,8 +189,8 @@ pub fn alters_column(text: &str) -> bool {
     tokenize(text).filter(|word| word.eq_ignore_ascii_case("ALTER")).count() > 1
 }
 
-/// Returns whether the last statement in `text` can change rows. For other statements, `rows_affected` in the response
-/// is left over from an earlier write, so the shell must not display it.
+/// Returns whether the last statement in `text` can change rows. For a `DROP TABLE` that enforces foreign keys,
+/// `rows_affected` in the response is left over from an earlier write, so the shell must not display it.
 pub fn changes_rows(text: &str) -> bool {
     let last = split_statements(text).last().map(classify);
     matches!(last, Some(StatementKind::Insert | StatementKind::UpdateOrDelete))

@@ -1,7 +1,7 @@
 //! Dry runs, which return the results of a write request without changing the database.
 
 use auth::Permission;
-use protocol::request::{RequestKind, SessionContext, WriteReply};
+use protocol::request::{RequestKind, SessionContext, SessionCounters, WriteReply};
 use store::Node;
 use store::member::Leadership;
 
@@ -37,6 +37,7 @@ pub async fn dry_run(node: &Node, caller: &Caller, kind: RequestKind, sql: SqlRe
     let mut reply = transactions
         .dry_run(request, caller.to_author(), caller.timeout, execution_time_max)
         .await?;
+    reply.clear_stale_counters(SessionCounters::default());
     reply.clear_withheld_rowids();
     Ok(reply)
 }

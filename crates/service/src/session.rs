@@ -357,8 +357,11 @@ impl<'r> Session<'r> {
             Some(keyed) => Box::pin(keyed.run_statements(self.service, self.caller, kind, sql, encoder)).await?,
             None => self.service.run_statements(self.caller, kind, sql, encoder).await?,
         };
-        if let (None, SqlResponse::Reply(reply)) = (self.state.context, &mut served.response) {
-            reply.clear_withheld_rowids();
+        if let SqlResponse::Reply(reply) = &mut served.response {
+            reply.clear_stale_counters(self.state.counters().unwrap_or_default());
+            if self.state.context.is_none() {
+                reply.clear_withheld_rowids();
+            }
         }
         Ok(served)
     }

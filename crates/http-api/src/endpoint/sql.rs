@@ -230,7 +230,7 @@ pub fn make_write_response(
         index: reply.index,
         ..ResponseTail::default()
     };
-    let mut response = response::finish_results(results, &tail);
+    let mut response = ApiResponse::json(results.finish(&tail));
     response.index = reply.index;
     response
 }

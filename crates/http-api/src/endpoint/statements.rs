@@ -141,13 +141,13 @@ pub fn statements_failed_response(
     };
     let mut results = ResultsWriter::new(request.params.style(), shape);
     for error in errors {
-        let _ = results.end(ResultEnd::Failed(SqlError::new(error)), Duration::ZERO);
+        let _ = results.end(ResultEnd::Failed(SqlError::with_code(0, error)), Duration::ZERO);
     }
     let tail = ResponseTail {
         elapsed: request.caller.started_at.elapsed(),
         ..ResponseTail::default()
     };
-    response::finish_results(results, &tail)
+    ApiResponse::json(results.finish(&tail))
 }
 
 /// Builds the response to a request without statements.

@@ -89,10 +89,6 @@ impl CellFormat {
             (CellRef::Null, _) => json.null(),
             (CellRef::Integer(value), _) => json.integer(value),
             (CellRef::Real(value), Self::Stored | Self::StoredLossy) => json.value(|out| push_stored_real(out, value)),
-            // JSON has no infinity.
-            (CellRef::Real(value), _) if !value.is_finite() => {
-                json.string(if value < 0.0 { "-Infinity" } else { "Infinity" })
-            }
             (CellRef::Real(value), _) => json.value(|out| writer::push_float(out, value)),
             (CellRef::Text(text), _) if self == Self::StoredLossy || str::from_utf8(text).is_ok() => json.string(text),
             (CellRef::Text(bytes) | CellRef::Blob(bytes), Self::Base64Blobs) => {

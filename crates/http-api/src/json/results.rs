@@ -26,7 +26,7 @@ use std::time::{Duration, Instant};
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use memory::{Exhausted, OutputBuffer, Share};
-use protocol::error::{SQLITE_INTERRUPT, SqlError, code_name};
+use protocol::error::{SQLITE_INTERRUPT, SQLITE_RANGE, SqlError, code_name};
 use protocol::request::{OutcomeKind, ResultSet, StatementResult, WriteCounters, WriteReply};
 use protocol::rows::{CellRef, Columns, MalformedRows, ReadEnd, ResultEnd, RowSink};
 use service::read::CHUNK_BYTES;
@@ -62,6 +62,20 @@ pub struct ResponseStyle {
     pub lossy_text: bool,
     /// Include `sqlite_code` with each SQL error. rqlite has no such field, and some of its clients reject it.
     pub sqlite_code: bool,
+    /// The members of a failed statement's element.
+    pub errors: ErrorMembers,
+}
+
+/// The members with which an element reports an error.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ErrorMembers {
+    /// Only `error`, which is the message.
+    V1,
+    /// Only `error_v2`, which is an object with the message and SQLite's result codes.
+    V2,
+    /// `error` and `error_v2`.
+    #[default]
+    Both,
 }
 
 /// Determines the JSON shape of the `results` element for a statement that could not be prepared.
@@ -97,10 +111,6 @@ pub struct ResultsWriter {
     style: ResponseStyle,
     shape: ElementShape,
     element: Option<Element>,
-    /// Whether any output has been taken for sending.
-    has_sent_output: bool,
-    /// The error that was recorded when a result contained a value that JSON cannot represent, such as infinity.
-    unencodable: Option<EncodeError>,
     /// The warnings that have not been written yet; see [`Self::with_warnings`].
     warnings: std::vec::IntoIter<Option<String>>,
     /// The large text and BLOB values of the last row in `json`. That row contains only placeholders for them, and they
@@ -126,7 +136,8 @@ struct Element {
     /// sent.
     mark: Option<Mark>,
     has_rows: bool,
-    error: Option<String>,
+    /// The error for a value that cannot be encoded. It fails only this statement.
+    error: Option<SqlError>,
 }
 
 impl ResultsWriter {
@@ -140,8 +151,6 @@ impl ResultsWriter {
             style,
             shape,
             element: None,
-            has_sent_output: false,
-            unencodable: None,
             warnings: Vec::new().into_iter(),
             large_row: None,
         }
@@ -192,29 +201,16 @@ impl ResultsWriter {
     }
 
     /// Adds an element that repeats the error of the whole request, because many rqlite clients check only the elements.
-    pub fn repeat_request_error(&mut self, message: &str) {
-        let _ = self.end(ResultEnd::Failed(SqlError::with_code(0, message)), Duration::ZERO);
+    pub fn repeat_request_error(&mut self, error: SqlError) {
+        let _ = self.end(ResultEnd::Failed(error), Duration::ZERO);
     }
 
     /// Completes the response and returns the output that `Self::take_output` has not already returned.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`EncodeError`] if a value could not be encoded and no output has been taken for sending. If part of the
-    /// response has already been taken, the error is written into the current statement's result instead.
-    pub fn finish(mut self, tail: &ResponseTail) -> Result<Bytes, EncodeError> {
-        if let Some(unencodable) = self.unencodable.take() {
-            if !self.has_sent_output {
-                return Err(unencodable);
-            }
-            if let Some(element) = self.element.take() {
-                self.close_failed_element(element, &unencodable.to_string(), 0, Duration::ZERO);
-            }
-        }
+    pub fn finish(mut self, tail: &ResponseTail) -> Bytes {
         self.json.end_array();
         self.write_trailing_fields(tail);
         self.json.end_object();
-        Ok(self.json.out.take())
+        self.json.out.take()
     }
 
     fn write_trailing_fields(&mut self, tail: &ResponseTail) {
@@ -232,6 +228,27 @@ impl ResultsWriter {
         if let Some(code) = &tail.code {
             self.json.key("code").string(code.as_bytes());
         }
+    }
+
+    /// Writes the members of an element that report `error`.
+    fn write_error(&mut self, error: &SqlError) {
+        let json = &mut self.json;
+        if self.style.errors != ErrorMembers::V2 {
+            json.key("error").string(&error.message);
+        }
+        if self.style.errors != ErrorMembers::V1 {
+            json.key("error_v2").begin_object();
+            json.key("message").string(&error.message);
+            // rqlite's clients expect no code for a timeout or a binding error.
+            if !matches!(error.code, 0 | SQLITE_INTERRUPT | SQLITE_RANGE) {
+                json.key("sqlite").begin_object();
+                json.key("code").integer(error.primary_code());
+                json.key("extended_code").integer(error.code);
+                json.end_object();
+            }
+            json.end_object();
+        }
+        self.write_sqlite_code(error.code);
     }
 
     /// Writes the name of SQLite's result code, if the client requested it and `code` is not 0.
@@ -339,7 +356,7 @@ impl ResultsWriter {
         }
     }
 
-    fn write_row(&mut self, columns: &[Column], cells: &[CellRef<'_>]) -> Result<(), CellError> {
+    fn write_row(&mut self, columns: &[Column], cells: &[CellRef<'_>]) -> Result<(), SqlError> {
         if self.style.associative {
             self.json.begin_object();
             for at in column_order(columns) {
@@ -360,26 +377,29 @@ impl ResultsWriter {
 
     /// Writes one value according to its storage class and its column's declared type. After an error, the writer may
     /// contain partial output.
-    fn write_cell(&mut self, column: &Column, cell: CellRef<'_>) -> Result<(), CellError> {
+    fn write_cell(&mut self, column: &Column, cell: CellRef<'_>) -> Result<(), SqlError> {
         let json = &mut self.json;
         let style = self.style;
         let is_utf8 = |bytes| str::from_utf8(bytes).is_ok();
         match cell {
             CellRef::Null => json.null(),
             CellRef::Integer(value) if column.is_boolean => json.boolean(value > 0),
-            CellRef::Integer(value) if column.is_time => {
-                let formatted = writer::format_integer_timestamp(value);
-                json.string(formatted.map_err(|error| CellError::Statement(error.to_string()))?);
+            CellRef::Integer(value)
+                if column.is_time
+                    && let Some(time) = writer::format_integer_timestamp(value) =>
+            {
+                json.string(time)
             }
             CellRef::Integer(value) => json.integer(value),
             CellRef::Real(value) if style.stored_values => json.value(|out| push_stored_real(out, value)),
-            CellRef::Real(value) if value.is_finite() => json.value(|out| writer::push_float(out, value)),
-            CellRef::Real(value) => return Err(CellError::Number(non_finite_name(value))),
+            CellRef::Real(value) => json.value(|out| writer::push_float(out, value)),
             CellRef::Text(text) if style.stored_values && !style.lossy_text && !is_utf8(text) => {
-                return Err(CellError::Statement(format!(
-                    "column {} contains text that is not valid UTF-8; cast the column to BLOB, or use a SQL dump",
-                    column.name
-                )));
+                let name = &column.name;
+                let hint = "cast the column to BLOB, or use a SQL dump";
+                return Err(SqlError::with_code(
+                    0,
+                    format!("column {name} contains text that is not valid UTF-8; {hint}"),
+                ));
             }
             CellRef::Text(text)
                 if column.is_time
@@ -427,7 +447,7 @@ impl ResultsWriter {
         self.json.end_object();
     }
 
-    fn close_failed_element(&mut self, element: Element, error: &str, sqlite_code: i32, elapsed: Duration) {
+    fn close_failed_element(&mut self, element: Element, error: &SqlError, elapsed: Duration) {
         match element.mark {
             Some(mark) => {
                 self.json.rewind(mark);
@@ -437,8 +457,7 @@ impl ResultsWriter {
             None if element.has_rows => self.json.end_array(),
             None => self.write_empty_rows(),
         }
-        self.json.key("error").string(error);
-        self.write_sqlite_code(sqlite_code);
+        self.write_error(error);
         self.write_time(elapsed);
         self.json.end_object();
     }
@@ -455,7 +474,6 @@ impl ResultsWriter {
         if let Some(element) = &mut self.element {
             element.mark = None;
         }
-        self.has_sent_output = true;
         if let Some(row) = &mut self.large_row {
             let (chunk, is_last) = row.render_chunk(&self.json.out);
             if is_last {
@@ -471,26 +489,16 @@ impl ResultsWriter {
     }
 
     /// Writes a row. If a value cannot be encoded, discards the partially written row and records the error.
-    fn add_row(&mut self, element: &mut Element, cells: &[CellRef<'_>]) -> ControlFlow<()> {
+    fn add_row(&mut self, element: &mut Element, cells: &[CellRef<'_>]) {
+        if !element.has_rows {
+            self.write_header(&element.columns, Some(cells));
+            element.has_rows = true;
+        }
         let mark = self.json.mark();
-        let written = self.write_row(&element.columns, cells);
-        if written.is_err() {
+        if let Err(error) = self.write_row(&element.columns, cells) {
             self.json.rewind(mark);
             self.large_row = None;
-        }
-        match written {
-            Ok(()) => {
-                element.has_rows = true;
-                ControlFlow::Continue(())
-            }
-            Err(CellError::Statement(message)) => {
-                element.error = Some(message);
-                ControlFlow::Continue(())
-            }
-            Err(CellError::Number(value)) => {
-                self.unencodable = Some(EncodeError(format!("json: unsupported value: {value}")));
-                ControlFlow::Break(())
-            }
+            element.error = Some(error);
         }
     }
 }
@@ -513,14 +521,7 @@ impl RowSink for ResultsWriter {
             return ControlFlow::Break(());
         };
         if element.error.is_none() {
-            if !element.has_rows {
-                self.write_header(&element.columns, Some(cells));
-                element.has_rows = true;
-            }
-            let flow = self.add_row(&mut element, cells);
-            self.element = Some(element);
-            flow?;
-            return ControlFlow::Continue(());
+            self.add_row(&mut element, cells);
         }
         self.element = Some(element);
         ControlFlow::Continue(())
@@ -530,9 +531,8 @@ impl RowSink for ResultsWriter {
         match (self.element.take(), end) {
             (Some(mut element), end) => match (element.error.take(), end) {
                 (None, ResultEnd::Complete) => self.close_successful_element(element, elapsed),
-                (Some(message), _) => self.close_failed_element(element, &message, 0, elapsed),
-                (None, ResultEnd::Failed(SqlError { code, message, .. })) => {
-                    self.close_failed_element(element, &message, code, elapsed)
+                (Some(error), _) | (None, ResultEnd::Failed(error)) => {
+                    self.close_failed_element(element, &error, elapsed)
                 }
             },
             (None, end) => {
@@ -541,8 +541,7 @@ impl RowSink for ResultsWriter {
                     self.write_empty_rows();
                 }
                 if let ResultEnd::Failed(error) = end {
-                    self.json.key("error").string(&error.message);
-                    self.write_sqlite_code(error.code);
+                    self.write_error(&error);
                 }
                 self.json.end_object();
             }
@@ -607,8 +606,7 @@ impl RowSink for JsonRowEncoder {
 
 impl ResultEncoder for JsonRowEncoder {
     fn has_full_chunk(&self) -> bool {
-        let results = &self.results;
-        (results.json.out.len() >= CHUNK_BYTES || results.large_row.is_some()) && results.unencodable.is_none()
+        self.results.json.out.len() >= CHUNK_BYTES || self.results.large_row.is_some()
     }
 
     fn large_row(&mut self, cells: &[CellRef<'_>], bytes: usize) -> Result<ControlFlow<()>, Exhausted> {
@@ -630,25 +628,15 @@ impl ResultEncoder for JsonRowEncoder {
 
     fn finish(mut self, end: ReadEnd) -> Result<Bytes, EncodeError> {
         if let Some(error) = &end.error {
-            self.results.repeat_request_error(error);
+            self.results.repeat_request_error(SqlError::with_code(0, error));
         }
-        self.results.finish(&ResponseTail {
+        Ok(self.results.finish(&ResponseTail {
             error: end.error,
             elapsed: self.began.elapsed(),
             index: self.visible_index.unwrap_or(end.index),
             ..ResponseTail::default()
-        })
+        }))
     }
-}
-
-/// The reason why a value cannot be encoded.
-#[derive(Debug)]
-enum CellError {
-    /// The statement that returned the value fails with this message. Other statements are not affected.
-    Statement(String),
-    /// A number is not finite, which fails the whole response. The string is `+Inf`, `-Inf` or `NaN`, for the error
-    /// message.
-    Number(&'static str),
 }
 
 /// Appends a REAL in a form that cannot be mistaken for an INTEGER. Infinity is written as in SQLite's `quote()`.
@@ -660,16 +648,6 @@ pub(super) fn push_stored_real(out: &mut OutputBuffer, value: f64) {
     writer::push_float(out, value);
     if !out[start..].iter().any(|byte| b".e".contains(byte)) {
         out.extend_from_slice(b".0");
-    }
-}
-
-fn non_finite_name(value: f64) -> &'static str {
-    if value > 0.0 {
-        "+Inf"
-    } else if value < 0.0 {
-        "-Inf"
-    } else {
-        "NaN"
     }
 }
 

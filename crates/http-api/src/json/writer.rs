@@ -377,9 +377,12 @@ const FIXED_NOTATION_LIMIT: f64 = 1e21;
 /// Nonzero doubles below this magnitude are written with an exponent.
 const FIXED_NOTATION_MIN: f64 = 1e-6;
 
-/// Appends a finite double in Go's format: the shortest digits that round-trip, no trailing `.0`, and an exponent only
-/// for very large or very small values.
+/// Appends a double in Go's format: the shortest digits that round-trip, no trailing `.0`, and an exponent only for very
+/// large or very small values. JSON has no infinity, so that is a string. SQLite has no NaN.
 pub fn push_float(out: &mut OutputBuffer, value: f64) {
+    if !value.is_finite() {
+        return push_string(out, if value < 0.0 { b"-Infinity" } else { b"Infinity" });
+    }
     let mut buffer = zmij::Buffer::new();
     let text = buffer.format_finite(value);
     if let Some(whole) = text.strip_suffix(".0") {
@@ -460,21 +463,17 @@ pub const ZERO_TIME: &str = "0001-01-01T00:00:00Z";
 /// milliseconds.
 const TIMESTAMP_SECONDS_MAX: u64 = 1_000_000_000_000;
 
-/// A timestamp whose year cannot be represented in RFC 3339.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("Time.MarshalText: year outside of range [0,9999]")]
-pub struct TimeOutOfRange;
-
 /// Formats an integer from a `date`, `datetime` or `timestamp` column as RFC 3339. The integer counts seconds since the
-/// Unix epoch, or milliseconds if its magnitude exceeds `TIMESTAMP_SECONDS_MAX`.
-pub fn format_integer_timestamp(value: i64) -> Result<String, TimeOutOfRange> {
+/// Unix epoch, or milliseconds if its magnitude exceeds `TIMESTAMP_SECONDS_MAX`. Returns `None` if the year does not have
+/// four digits.
+pub fn format_integer_timestamp(value: i64) -> Option<String> {
     let time = if value.unsigned_abs() > TIMESTAMP_SECONDS_MAX {
         DateTime::from_timestamp_millis(value)
     } else {
         DateTime::from_timestamp(value, 0)
     };
     let time = time.filter(|time| (0..=9999).contains(&time.year()));
-    Ok(format_rfc3339(time.ok_or(TimeOutOfRange)?.naive_utc(), "Z"))
+    Some(format_rfc3339(time?.naive_utc(), "Z"))
 }
 
 /// Formats a system time as RFC 3339, with nanosecond precision.

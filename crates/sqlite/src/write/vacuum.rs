@@ -4,6 +4,7 @@
 //! again, which is harmless.
 
 use protocol::request::{OutcomeKind, StatementResult, WriteCounters, WriteReply, WriteRequest};
+use protocol::version::ClusterVersion;
 use sql_syntax::Setting;
 
 use crate::error;
@@ -94,7 +95,12 @@ pub fn run_vacuum(writer: &mut DatabaseWriter, vacuum: VacuumRequest<'_>) -> Res
             Ok(()) | Err(_) => effect_hash.add_changes(&changes),
         }
         let kind = result.map_or_else(OutcomeKind::Error, |()| OutcomeKind::Changes(changes));
-        outcomes.push(StatementResult::new(kind));
+        let mut result = StatementResult::new(kind);
+        // A reply can be stored with its idempotency key, so it must not change in version 8.
+        if writer.engine().context.callbacks.version() >= ClusterVersion::V9 {
+            result.clear_stale_counters(counters, counters);
+        }
+        outcomes.push(result);
     }
     let executed = ExecutedEntry {
         has_node_local_rows: false,

@@ -9,7 +9,7 @@ use protocol::request::{Cell, OutcomeKind, ResultSet, Row, StatementResult, Valu
 use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use service::ResultEncoder;
 
-use super::{ElementShape, JsonRowEncoder, ResponseStyle, ResponseTail, ResultsWriter};
+use super::{ElementShape, ErrorMembers, JsonRowEncoder, ResponseStyle, ResponseTail, ResultsWriter};
 
 const PLAIN_STYLE: ResponseStyle = ResponseStyle {
     pretty: false,
@@ -22,6 +22,7 @@ const PLAIN_STYLE: ResponseStyle = ResponseStyle {
     stored_values: false,
     lossy_text: false,
     sqlite_code: false,
+    errors: ErrorMembers::V1,
 };
 
 const ASSOCIATIVE_STYLE: ResponseStyle = ResponseStyle {
@@ -48,7 +49,7 @@ fn write_result(sink: &mut impl RowSink, named: &[(&str, &str)], rows: &[&[CellR
 }
 
 fn finish_to_string(results: ResultsWriter, tail: &ResponseTail) -> String {
-    String::from_utf8(results.finish(tail).unwrap().to_vec()).unwrap()
+    String::from_utf8(results.finish(tail).to_vec()).unwrap()
 }
 
 fn encode_result(style: ResponseStyle, named: &[(&str, &str)], rows: &[&[CellRef<'_>]]) -> String {
@@ -287,29 +288,21 @@ fn failure_before_any_output_is_sent_leaves_only_the_error() {
 }
 
 #[test]
-fn out_of_range_timestamp_fails_only_its_statement() {
-    let mut results = ResultsWriter::new(ASSOCIATIVE_STYLE, ElementShape::Query);
-    let rows: &[&[CellRef<'_>]] = &[&[Integer(1)], &[Integer(1_000_000_000_000)], &[Integer(2)]];
-    write_result(&mut results, &[("at", "date")], rows);
-    write_result(&mut results, &[("a", "")], &[&[Integer(1)]]);
+fn integer_outside_the_range_of_dates_stays_an_integer() {
+    let rows: &[&[CellRef<'_>]] = &[&[Integer(1)], &[Integer(1_000_000_000_000)], &[Integer(i64::MIN)]];
     assert_eq!(
-        finish_to_string(results, &ResponseTail::default()),
-        r#"{"results":[{"rows":[],"error":"Time.MarshalText: year outside of range [0,9999]"},{"types":{"a":"integer"},"rows":[{"a":1}]}]}"#
+        encode_result(PLAIN_STYLE, &[("at", "date")], rows),
+        r#"{"results":[{"columns":["at"],"types":["date"],"values":[["1970-01-01T00:00:01Z"],[1000000000000],[-9223372036854775808]]}]}"#
     );
 }
 
 #[test]
-fn infinite_value_fails_the_whole_response() {
-    for (value, message) in [
-        (f64::INFINITY, "json: unsupported value: +Inf"),
-        (f64::NEG_INFINITY, "json: unsupported value: -Inf"),
-    ] {
-        let mut results = ResultsWriter::new(PLAIN_STYLE, ElementShape::Query);
-        assert!(results.columns(&make_columns(&[("9e999", "")])).is_continue());
-        assert!(results.row(&[Real(value)]).is_break());
-        let failed = results.finish(&ResponseTail::default()).unwrap_err();
-        assert_eq!(failed.to_string(), message);
-    }
+fn infinity_is_a_string() {
+    let rows: &[&[CellRef<'_>]] = &[&[Real(f64::INFINITY)], &[Real(f64::NEG_INFINITY)]];
+    assert_eq!(
+        encode_result(ASSOCIATIVE_STYLE, &[("x", "")], rows),
+        r#"{"results":[{"types":{"x":"real"},"rows":[{"x":"Infinity"},{"x":"-Infinity"}]}]}"#
+    );
 }
 
 fn make_result(kind: OutcomeKind) -> StatementResult {
@@ -514,7 +507,7 @@ fn make_eager_sink(style: ResponseStyle) -> EagerSink {
 
 fn concatenate_chunks(eager: EagerSink) -> String {
     let mut all = eager.chunks.concat();
-    all.extend(eager.results.finish(&ResponseTail::default()).unwrap());
+    all.extend(eager.results.finish(&ResponseTail::default()));
     String::from_utf8(all).unwrap()
 }
 

@@ -202,6 +202,7 @@ impl TransactionRun {
     ) -> Result<ForkStatementResult, Error> {
         let _clock = ClockGuard::bind(statement.clock_us);
         let started_at = Instant::now();
+        let counters_before = self.session.counters();
         let options = self.make_options(engine, statement.kind, limits);
         let mut scope = SqlStringScope {
             is_read_only: self.is_read_only || statement.kind == RequestKind::Query,
@@ -230,10 +231,12 @@ impl TransactionRun {
             summary.extend_effect();
         }
         let digest = result_digest(&result, self.session.counters(), is_node_local);
+        let revealed_rowid = inserted_rowid.filter(|_| can_reveal_rowid(&result));
+        result.clear_stale_counters(counters_before, self.session.counters());
         result.has_temp_table = has_temp_table;
         result.elapsed_ns = u64::try_from(started_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
         Ok(ForkStatementResult {
-            revealed_rowid: inserted_rowid.filter(|_| can_reveal_rowid(&result)),
+            revealed_rowid,
             result,
             digest,
             effect: summary.effect,

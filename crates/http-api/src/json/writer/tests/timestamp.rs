@@ -1,6 +1,6 @@
 //! Tests rqlite-compatible timestamp conversion, including edge cases.
 
-use crate::json::writer::{TimeOutOfRange, format_integer_timestamp, format_text_timestamp};
+use crate::json::writer::{format_integer_timestamp, format_text_timestamp};
 
 #[test]
 fn converts_text_timestamps() {
@@ -77,7 +77,7 @@ fn converts_integer_timestamps() {
 }
 
 #[test]
-fn out_of_range_years_are_errors() {
+fn out_of_range_years_are_not_formatted() {
     for value in [
         1_000_000_000_000,
         253_402_300_800,
@@ -86,10 +86,6 @@ fn out_of_range_years_are_errors() {
         i64::MAX,
         i64::MIN,
     ] {
-        assert_eq!(format_integer_timestamp(value), Err(TimeOutOfRange), "{value}");
+        assert_eq!(format_integer_timestamp(value), None, "{value}");
     }
-    assert_eq!(
-        TimeOutOfRange.to_string(),
-        "Time.MarshalText: year outside of range [0,9999]"
-    );
 }
