@@ -24,6 +24,6 @@ pub struct Formation {
     pub api_url: String,
     /// Provides jitter, so that nodes that started together do not retry in lockstep.
     pub random: Arc<dyn Random>,
-    /// True for a voter, false for a read replica (`-raft-non-voter`).
+    /// Whether the node joins as a voter, or as a read replica (`-raft-non-voter`). A member keeps its role regardless.
     pub is_voter: bool,
 }

@@ -351,7 +351,7 @@ pub enum JoinOutcome {
 ///  otherwise ──► the store adds the node as a learner
 /// ```
 ///
-/// Invariant: a live node is never replaced by another node with the same name.
+/// Invariant: a join never replaces a live node, a member with the other role, or two members.
 pub async fn handle_join_request(node: &Node, client: &PeerClient, join: JoinRequest) -> JoinOutcome {
     let peer = match validate_join(node, client, &join).await {
         Ok(peer) => peer,

@@ -54,9 +54,9 @@ struct Removal {
 }
 
 impl ReplicaRejoin {
-    /// Runs until it is dropped. Does nothing on a voter, or without `-join` or discovery.
+    /// Runs until it is dropped. Does nothing while the node is a voter, or without `-join` or discovery.
     pub async fn run(&self) -> ! {
-        if self.formation.is_voter || matches!(self.plan, FormationPlan::Resume) {
+        if matches!(self.plan, FormationPlan::Resume) {
             std::future::pending::<!>().await;
         }
         let node = &self.formation.node;
@@ -79,9 +79,17 @@ impl ReplicaRejoin {
         let node = &self.formation.node;
         let membership = node.membership();
         let mut contacts = RecentContacts::new(Timestamp::now());
+        let mut is_voter = self.formation.is_voter;
         loop {
             sleep(SAMPLE_INTERVAL).await;
             contacts.record(membership.last_leader_contact().map(Timestamp::at));
+            // A node that has received its removal keeps the role that it had last.
+            if is_member(node) {
+                is_voter = !membership.is_read_replica();
+            }
+            if is_voter {
+                continue;
+            }
             // Do not wait until the leader is presumed to have failed. That can take longer than the reap timeout.
             if contacts.latest().monotonic.elapsed() < membership.election_timeout() {
                 continue;
@@ -128,13 +136,12 @@ impl ReplicaRejoin {
             node,
             bootstrap,
             client,
-            is_voter,
             ..
         } = &self.formation;
         let mut rejections = 0;
         loop {
             if let Some(leader) = self.find_leader().await.and_then(|leader| leader.peer) {
-                let request = make_join_request(node, *is_voter);
+                let request = make_join_request(node, false);
                 let Err(error) = join_through(node, bootstrap, client, &leader.address, &request).await else {
                     info!(leader = leader.address, "joined cluster");
                     return Ok(());

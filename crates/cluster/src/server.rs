@@ -95,6 +95,7 @@ struct ServerMetrics {
     members_added: Counter,
     members_unchanged: Counter,
     members_replaced: Counter,
+    joins_rejected: Counter,
 }
 
 impl ServerMetrics {
@@ -105,8 +106,8 @@ impl ServerMetrics {
         );
         let joins = registry.counter_family(
             "quorlite_joins_total",
-            "Total number of joins that this node completed as the leader, by whether the joining node was added, was \
-             already a member (unchanged), or replaced a member with the same name or address.",
+            "Total number of joins that this node handled as the leader, by whether the joining node was added, was \
+             already a member (unchanged), replaced a member with the same name or address, or was rejected.",
         );
         let request_type = |name| requests.with_labels(&[("type", name)]);
         Self {
@@ -123,7 +124,18 @@ impl ServerMetrics {
             members_added: joins.with_labels(&[("outcome", "added")]),
             members_unchanged: joins.with_labels(&[("outcome", "unchanged")]),
             members_replaced: joins.with_labels(&[("outcome", "replaced")]),
+            joins_rejected: joins.with_labels(&[("outcome", "rejected")]),
         }
+    }
+
+    fn count_join(&self, outcome: &JoinOutcome) {
+        match outcome {
+            JoinOutcome::Joined(AddMemberOutcome::Added) => self.members_added.inc(),
+            JoinOutcome::Joined(AddMemberOutcome::Unchanged) => self.members_unchanged.inc(),
+            JoinOutcome::Joined(AddMemberOutcome::Replaced) => self.members_replaced.inc(),
+            JoinOutcome::Rejected(_) => self.joins_rejected.inc(),
+            _ => return,
+        };
     }
 
     fn count_operation(&self, operation: &OperationMessage) {
@@ -449,13 +461,7 @@ impl PeerServer {
             }
             Some(PeerRequestKind::Join(join)) => {
                 let outcome = join::handle_join_request(&self.node, &self.client, join).await;
-                if let JoinOutcome::Joined(joined) = &outcome {
-                    match joined {
-                        AddMemberOutcome::Added => self.metrics.members_added.inc(),
-                        AddMemberOutcome::Unchanged => self.metrics.members_unchanged.inc(),
-                        AddMemberOutcome::Replaced => self.metrics.members_replaced.inc(),
-                    };
-                }
+                self.metrics.count_join(&outcome);
                 outcome.into()
             }
             Some(PeerRequestKind::Notify(notify)) => {

@@ -12,6 +12,7 @@ use std::borrow::Cow;
 
 use hyper::StatusCode;
 use protocol::error::SQLITE_FULL;
+use serde_json::json;
 use service::{AccessDenied, Error, FailureKind, NOT_APPENDED, NonLeaderPolicy, OUTCOME_UNKNOWN};
 
 use crate::json::results::ResponseTail;
@@ -85,7 +86,11 @@ pub fn sql_error(request: &ApiRequest, error: &Error) -> ApiResponse {
             return request_error(StatusCode::GATEWAY_TIMEOUT, request, error, Some(OUTCOME_UNKNOWN));
         }
         FailureKind::Unknown => Some(OUTCOME_UNKNOWN),
-        FailureKind::Rejected | FailureKind::Conflict | FailureKind::NoSuchTable | FailureKind::InvalidDatabase => None,
+        FailureKind::Rejected
+        | FailureKind::Conflict
+        | FailureKind::NoSuchTable
+        | FailureKind::NoSuchNode
+        | FailureKind::InvalidDatabase => None,
     };
     request_error(choose_status(request, error), request, error, code)
 }
@@ -117,7 +122,7 @@ fn request_error(status: StatusCode, request: &ApiRequest, error: &Error, code: 
     failed_with_status(status, style, &tail)
 }
 
-/// Builds the error response for a failed non-SQL operation, such as a backup or a membership change. The body is one
+/// Builds the error response for a failed non-SQL operation, such as a backup. The body is one
 /// line of text. If the error has no specific status and is therefore reported as 500, the line starts with `prefix`.
 pub fn operation_error(request: &ApiRequest, prefix: &str, error: &Error) -> ApiResponse {
     match error.kind() {
@@ -134,8 +139,23 @@ pub fn operation_error(request: &ApiRequest, prefix: &str, error: &Error) -> Api
         FailureKind::NoRedirect => ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, error),
         FailureKind::Conflict => ApiResponse::failure(StatusCode::CONFLICT, error),
         FailureKind::Unauthorized => ApiResponse::failure(StatusCode::UNAUTHORIZED, error),
+        FailureKind::NoSuchNode => ApiResponse::failure(StatusCode::NOT_FOUND, error),
         FailureKind::NoSuchTable => ApiResponse::failure(StatusCode::BAD_REQUEST, error),
         _ => ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, format!("{prefix}{error}")),
+    }
+}
+
+/// Builds the error response for a request about the leader or the membership, whose body is JSON.
+pub fn membership_error(request: &ApiRequest, error: &Error) -> ApiResponse {
+    let response = operation_error(request, "", error);
+    let message = match error.kind() {
+        FailureKind::Redirect => return response,
+        FailureKind::Unauthorized => "unauthorized".to_owned(),
+        _ => error.to_string(),
+    };
+    ApiResponse {
+        payload: json!({ "error": message }).to_string().into_bytes().into(),
+        ..response.with_json_content_type()
     }
 }
 

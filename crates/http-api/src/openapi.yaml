@@ -2,7 +2,7 @@ openapi: 3.0.3
 info:
   title: Quorlite
   version: "0.4.0"
-  description: SQLite replicated with Raft. The API is compatible with rqlite v10; see docs/reference/http-api.md for details. Cross-origin browser requests return 403 unless the origin is allowed.
+  description: SQLite replicated with Raft. The API is compatible with rqlite v10.11; see docs/reference/http-api.md for details. Cross-origin browser requests return 403 unless the origin is allowed.
   license:
     name: MIT OR Apache-2.0
 security:
@@ -31,6 +31,7 @@ paths:
         - $ref: "#/components/parameters/stored_values"
         - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/sqlite_code"
+        - $ref: "#/components/parameters/errors"
         - $ref: "#/components/parameters/raft_index"
         - $ref: "#/components/parameters/redirect"
         - $ref: "#/components/parameters/timeout"
@@ -83,6 +84,7 @@ paths:
         - $ref: "#/components/parameters/stored_values"
         - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/sqlite_code"
+        - $ref: "#/components/parameters/errors"
         - $ref: "#/components/parameters/qualify_columns"
         - $ref: "#/components/parameters/skip_statistics"
         - $ref: "#/components/parameters/visible_index"
@@ -120,6 +122,7 @@ paths:
         - $ref: "#/components/parameters/stored_values"
         - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/sqlite_code"
+        - $ref: "#/components/parameters/errors"
         - $ref: "#/components/parameters/qualify_columns"
         - $ref: "#/components/parameters/skip_statistics"
         - $ref: "#/components/parameters/visible_index"
@@ -338,6 +341,7 @@ paths:
         - $ref: "#/components/parameters/stored_values"
         - $ref: "#/components/parameters/lossy_text"
         - $ref: "#/components/parameters/sqlite_code"
+        - $ref: "#/components/parameters/errors"
         - $ref: "#/components/parameters/qualify_columns"
         - $ref: "#/components/parameters/skip_statistics"
         - $ref: "#/components/parameters/raft_index"
@@ -824,6 +828,7 @@ paths:
       operationId: load
       parameters:
         - $ref: "#/components/parameters/sqlite_code"
+        - $ref: "#/components/parameters/errors"
         - $ref: "#/components/parameters/db_timeout"
       requestBody:
         required: true
@@ -901,23 +906,47 @@ paths:
           in: query
           description: Remove the node even if the remaining reachable voters would not form a quorum.
           schema: { type: boolean }
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              type: object
-              required: [id]
-              additionalProperties: false
-              properties: { id: { type: string } }
-            example: { id: nobody }
+      requestBody: { $ref: "#/components/requestBodies/Member" }
       responses:
         "200": { description: The node is not a member of the cluster anymore. }
         "400": { description: The request body is invalid. }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
-        "500": { $ref: "#/components/responses/Text" }
-        "503": { $ref: "#/components/responses/RetryLater" }
+        "500": { $ref: "#/components/responses/MembershipError" }
+        "503": { $ref: "#/components/responses/MembershipError" }
+  /promote:
+    post:
+      tags: [cluster]
+      summary: Make a read replica a voter
+      description: >-
+        Waits until the replica has caught up. Fails if it is unreachable, or if it would stop the backups or the webhook
+        as the leader.
+      operationId: promote
+      requestBody: { $ref: "#/components/requestBodies/Member" }
+      responses:
+        "200": { description: The node has that role. }
+        "400": { description: The request body is invalid. }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "404": { $ref: "#/components/responses/MembershipError" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "500": { $ref: "#/components/responses/MembershipError" }
+        "503": { $ref: "#/components/responses/MembershipError" }
+  /demote:
+    post:
+      tags: [cluster]
+      summary: Make a voter a read replica
+      description: >-
+        Has the same checks as the removal of a voter. A leader first transfers leadership.
+      operationId: demote
+      requestBody: { $ref: "#/components/requestBodies/Member" }
+      responses:
+        "200": { description: The node has that role. }
+        "400": { description: The request body is invalid. }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "404": { $ref: "#/components/responses/MembershipError" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "500": { $ref: "#/components/responses/MembershipError" }
+        "503": { $ref: "#/components/responses/MembershipError" }
   /leader:
     get:
       tags: [cluster]
@@ -931,7 +960,7 @@ paths:
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
-        "503": { $ref: "#/components/responses/RetryLater" }
+        "503": { $ref: "#/components/responses/MembershipError" }
     post:
       tags: [cluster]
       summary: Transfer leadership to another voter
@@ -949,9 +978,10 @@ paths:
         "200": { description: "The transfer has started or, with `wait`, completed." }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
+        "404": { $ref: "#/components/responses/MembershipError" }
         "405": { $ref: "#/components/responses/NotAllowed" }
-        "500": { $ref: "#/components/responses/Text" }
-        "503": { $ref: "#/components/responses/RetryLater" }
+        "500": { $ref: "#/components/responses/MembershipError" }
+        "503": { $ref: "#/components/responses/MembershipError" }
   /nodes:
     get:
       tags: [cluster]
@@ -1668,6 +1698,7 @@ components:
     stored_values: { name: stored_values, in: query, allowEmptyValue: true, description: Return every value as it is stored and ignore the declared type of its column. Enabled when present and not false., schema: { type: boolean } }
     lossy_text: { name: lossy_text, in: query, allowEmptyValue: true, description: "Replace invalid UTF-8 in text with U+FFFD, instead of encoding it like a BLOB or, with stored_values, failing the statement. Enabled when present and not false.", schema: { type: boolean } }
     plain_rows: { name: plain_rows, in: query, allowEmptyValue: true, description: Return each row as a plain JSON array with exact values. Enabled when present and not false., schema: { type: boolean } }
+    errors: { name: errors, in: query, description: "The members of a failed statement's result: v1 for only `error`, or v2 for only `error_v2`. Any other value selects both.", schema: { type: string } }
     sqlite_code: { name: sqlite_code, in: query, allowEmptyValue: true, description: Add the name of SQLite's extended result code to each SQL error. Enabled when present and not false., schema: { type: boolean } }
     qualify_columns: { name: qualify_columns, in: query, allowEmptyValue: true, description: Prefix column names with their table name. Enabled when present., schema: { type: boolean } }
     skip_statistics: { name: skip_statistics, in: query, allowEmptyValue: true, description: Omit the reads from the statement statistics. Enabled when present and not false., schema: { type: boolean } }
@@ -1725,6 +1756,16 @@ components:
     restore_force: { name: force, in: query, allowEmptyValue: true, description: "Accept a suspect backup, do not compare the recorded hashes, and replace a database that cannot be stored first.", schema: { type: string } }
     restore_history: { name: history, in: query, description: The ID of the history to use., schema: { type: string } }
   requestBodies:
+    Member:
+      required: true
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [id]
+            additionalProperties: false
+            properties: { id: { type: string } }
+          example: { id: nobody }
     Statements:
       required: true
       content:
@@ -1785,6 +1826,10 @@ components:
       content:
         application/json: { schema: { type: object } }
         text/plain: { schema: { type: string } }
+    MembershipError:
+      description: The request has failed. Status 404 means that no member has the ID, and 503 that there is no leader.
+      content:
+        application/json: { schema: { type: object, required: [error], properties: { error: { type: string } } } }
     RetryLater:
       description: The request was not executed and is safe to retry.
       headers:
@@ -1874,6 +1919,13 @@ components:
           items:
             type: object
             properties:
+              error_v2:
+                type: object
+                description: The error of a failed statement, with the result codes if SQLite has reported it.
+                required: [message]
+                properties:
+                  message: { type: string }
+                  sqlite: { type: object, properties: { code: { type: integer }, extended_code: { type: integer } } }
               row_id_withheld: { type: boolean, description: "Replaces `last_insert_id` after `BEGIN CONCURRENT` has inserted into a table without an `INTEGER PRIMARY KEY`, until an insert of the session reports a row ID." }
         error: { type: string }
         sqlite_code: { type: string, description: "The name of SQLite's extended result code, if `error` is a SQL error and the request has the `sqlite_code` parameter. A full disk is always reported as SQLITE_FULL. A failed statement has the same field in its element of `results`." }

@@ -22,7 +22,7 @@ use service::{AccessDenied, Authorization, Caller, CallerIdentity, NonLeaderPoli
 
 use crate::endpoint::{
     ApiRoute, HandlerResult, PathMatch, READYZ_PATH, RouteHandler, activity, changes, cluster, console, debug, dry_run,
-    recovery, settings, sql, status, transaction, transfer,
+    membership, readiness, recovery, settings, sql, status, transaction, transfer,
 };
 use crate::libsql::{self, socket};
 use crate::logins::{OpenRequest, RequestLogin};
@@ -47,6 +47,8 @@ static ROUTES: &[&[ApiRoute]] = &[
     console::ROUTES,
     transfer::ROUTES,
     recovery::ROUTES,
+    readiness::ROUTES,
+    membership::ROUTES,
     cluster::ROUTES,
     settings::ROUTES,
     status::ROUTES,

@@ -11,7 +11,7 @@ use hyper::{Method, StatusCode};
 use service::session::SessionState;
 use service::{Error, FailureKind, SqlRequest};
 
-use crate::endpoint::{HandlerResult, READYZ_PATH, changes, cluster, queued, statements, status, transaction};
+use crate::endpoint::{HandlerResult, READYZ_PATH, changes, queued, readiness, statements, status, transaction};
 use crate::request::{ApiRequest, ChunkReader};
 use crate::response::{self, ApiResponse};
 use crate::{failure, libsql};
@@ -23,7 +23,7 @@ mod tests;
 pub async fn handle(request: &mut ApiRequest, route_path: &str) -> HandlerResult {
     match route_path {
         "/status" => status::handle_status(request, None).await,
-        READYZ_PATH => cluster::handle_readyz(request, None).await,
+        READYZ_PATH => readiness::handle_readyz(request, None).await,
         "/db/execute" if is_queued_write(request) => queued::execute(request, None).await,
         "/db/execute" | "/db/query" if is_in_session(request) => {
             let sql = statements::parse_read_request(request).await?;
@@ -71,12 +71,11 @@ pub async fn reject(request: &mut ApiRequest, route_path: &str) -> HandlerResult
     }
     // Most clients read the response only after they have sent the whole body.
     ChunkReader::new(request).drain().await;
-    let unavailable = |prefix| ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, format!("{prefix}: {error}"));
     let response = match route_path {
         // These messages match rqlite's.
-        "/nodes" => unavailable("store nodes"),
-        "/leader" if request.method == Method::POST => unavailable("stepdown"),
-        "/leader" => response::retry_later(Error::from(FailureKind::NoLeader)),
+        "/nodes" => ApiResponse::failure(StatusCode::SERVICE_UNAVAILABLE, format!("store nodes: {error}")),
+        "/leader" if request.method == Method::GET => failure::membership_error(request, &FailureKind::NoLeader.into()),
+        "/leader" | "/remove" | "/promote" | "/demote" => failure::membership_error(request, &error),
         "/db/changes" | "/db/subscribe" if changes::accepts_event_stream(request) => changes::make_reconnect_response(),
         // An earlier request may have committed the transaction, so the response must not suggest otherwise.
         "/db/transaction/commit" | "/db/transaction/rollback" => {

@@ -475,10 +475,6 @@ fn validate_flags(parsed: &ParsedArgs) -> Result<PathBuf, ConfigError> {
     check_tls_flags(parsed)?;
     check_addresses(parsed)?;
     check_join_flags(parsed)?;
-    reject_if(
-        !parsed.text("cdc-config").is_empty() && parsed.bool("raft-non-voter"),
-        "-cdc-config cannot be used with -raft-non-voter: a read replica does not deliver changes",
-    )?;
     check_otlp_flags(parsed)?;
     check_discovery_flags(parsed)?;
     check_raft_timing_flags(parsed)?;

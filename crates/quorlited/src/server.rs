@@ -394,8 +394,12 @@ impl RunningServer {
             formation: formation.clone(),
             plan: join.plan.clone(),
         };
-        // A replica learns the cluster ID together with the database.
-        let can_serve_offline = !formation.is_voter && self.node.membership().cluster_id() != 0;
+        // A replica learns the cluster ID together with the database, which may predate its own join.
+        let membership = self.node.membership();
+        let mut members = membership.members().into_iter();
+        let own_record = members.find(|member| member.peer.id == self.node.peer().id);
+        let is_voter = own_record.map_or(formation.is_voter, |member| member.voter);
+        let can_serve_offline = !is_voter && membership.cluster_id() != 0;
         tokio::select! {
             never = report_offline_start(), if can_serve_offline => never,
             joined = join.run(formation) => if let Err(error) = joined {

@@ -7,7 +7,7 @@ use protocol::entry::SettingsChange;
 use protocol::request::{ReadLevel, WriteReply};
 use store::Node;
 use store::error::MembershipError;
-use store::member::{Leadership, RemovalPolicy};
+use store::member::{Leadership, MemberKind, RemovalPolicy};
 use store::node::ReadRequest;
 use tracing::info;
 
@@ -15,8 +15,8 @@ use crate::backup_requests::AUTO_BACKUPS_OFF_MESSAGE;
 use crate::caller::{Caller, NonLeaderPolicy, Served, audit};
 use crate::error::{Error, FailureKind, RouteError};
 use crate::message::{
-    BackupPurpose, ExpediteRequest, OperationMessage, RemoveNodeRequest, StepDownRequest, TakeBackupRequest,
-    VerifyRequest,
+    BackupPurpose, ChangeRoleRequest, ExpediteRequest, OperationMessage, RemoveNodeRequest, StepDownRequest,
+    TakeBackupRequest, VerifyRequest,
 };
 use crate::operation::{Operation, Policy, Resend};
 use crate::service::Service;
@@ -29,12 +29,22 @@ const BACKUP_WAIT_MAX: Duration = Duration::from_secs(30 * 24 * 3600);
 impl Service {
     /// Removes a node from the cluster.
     pub async fn remove_node(&self, caller: &Caller, request: RemoveNodeRequest) -> Result<Served<()>, Error> {
+        self.authorize_and_run(&self.follow_handover(caller), request).await
+    }
+
+    /// Promotes or demotes a member. The caller's timeout limits only the wait for a leader.
+    pub async fn change_role(&self, caller: &Caller, request: ChangeRoleRequest) -> Result<Served<()>, Error> {
+        self.authorize_and_run(&self.follow_handover(caller), request).await
+    }
+
+    /// Returns `caller` for an operation in which the leader may hand over. A client that has found the leader must not be
+    /// redirected to its successor.
+    fn follow_handover(&self, caller: &Caller) -> Caller {
         let mut caller = caller.clone();
-        // The client has found the leader, which must not redirect it to a successor after handing over.
         if caller.non_leader_policy == NonLeaderPolicy::Redirect && self.node().is_leader(Leadership::Active) {
             caller.non_leader_policy = NonLeaderPolicy::Forward;
         }
-        self.authorize_and_run(&caller, request).await
+        caller
     }
 
     /// Transfers leadership to another voter.
@@ -117,6 +127,48 @@ impl Operation for RemoveNodeRequest {
 
     fn audit_description(&self) -> Option<String> {
         Some(format!("remove node {}", self.name))
+    }
+}
+
+impl Operation for ChangeRoleRequest {
+    type Response = ();
+
+    fn policy(&self) -> Policy {
+        if self.voter {
+            Policy::new("promote node", Permission::Promote, Resend::Always)
+        } else {
+            Policy::new("demote node", Permission::Demote, Resend::Always)
+        }
+    }
+
+    async fn run(&mut self, service: &Service, _: &Caller) -> Result<(), RouteError> {
+        let kind = if self.voter {
+            MemberKind::Voter
+        } else {
+            MemberKind::ReadReplica
+        };
+        Ok(service
+            .require_leader()?
+            .membership()
+            .change_role(&self.name, kind)
+            .await?)
+    }
+
+    fn take_message(&mut self) -> OperationMessage {
+        OperationMessage::ChangeRole(self.clone())
+    }
+
+    fn execution_time_max(&self, _: &Node) -> Duration {
+        // A promotion waits until the node has caught up.
+        Duration::MAX
+    }
+
+    fn may_hand_over(&self) -> bool {
+        !self.voter
+    }
+
+    fn audit_description(&self) -> Option<String> {
+        Some(format!("{} {}", self.policy().name, self.name))
     }
 }
 

@@ -65,6 +65,7 @@ impl Service {
             OperationMessage::TakeBackup(operation) => Box::pin(context.run(operation)).await,
             OperationMessage::LoadChunk(operation) => Box::pin(context.run(operation)).await,
             OperationMessage::Load(operation) => Box::pin(context.run(operation)).await,
+            OperationMessage::ChangeRole(operation) => Box::pin(context.run(operation)).await,
             OperationMessage::Remove(operation) => Box::pin(context.run(operation)).await,
             OperationMessage::StepDown(operation) => Box::pin(context.run(operation)).await,
             OperationMessage::Verify(operation) => Box::pin(context.run(operation)).await,

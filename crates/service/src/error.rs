@@ -108,6 +108,8 @@ pub enum FailureKind {
     Stopping = 25,
     /// An operator has paused writes. The operation had no effect.
     WritesPaused = 26,
+    /// The operation refers to a node that is not a member.
+    NoSuchNode = 27,
 }
 
 impl Error {
@@ -158,6 +160,7 @@ impl Error {
             | FailureKind::WriteOutOfResources
             | FailureKind::WriteExceedsMemoryLimit
             | FailureKind::NoSuchTable
+            | FailureKind::NoSuchNode
             | FailureKind::InvalidDatabase
             | FailureKind::Failed
             | FailureKind::Unauthorized
@@ -223,6 +226,7 @@ impl From<store::Error> for Error {
             E::NotLeader { .. } => return FailureKind::NoLeader.into(),
             E::WritesPaused => FailureKind::WritesPaused,
             E::NotReady => FailureKind::NotReady,
+            E::Membership(store::error::MembershipError::UnknownNode) => FailureKind::NoSuchNode,
             E::Overloaded(_)
             | E::Restoring
             | E::Blocked { .. }

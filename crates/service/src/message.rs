@@ -28,7 +28,7 @@ pub struct ForwardedRequest {
     /// The operation to run; `None` if this release does not recognize it.
     #[prost(
         oneof = "OperationMessage",
-        tags = "1, 2, 3, 4, 5, 8, 10, 11, 13, 15, 16, 17, 18, 19, 30, 40, 41, 50, 51"
+        tags = "1, 2, 3, 4, 5, 8, 10, 11, 13, 15, 16, 17, 18, 19, 30, 40, 41, 50, 51, 60"
     )]
     pub operation: Option<OperationMessage>,
     /// The time that remains of the client's timeout, in milliseconds. Set by the forwarding node.
@@ -85,6 +85,9 @@ pub enum OperationMessage {
     /// Removes a node from the cluster.
     #[prost(message, tag = "4")]
     Remove(RemoveNodeRequest),
+    /// Promotes or demotes a member.
+    #[prost(message, tag = "60")]
+    ChangeRole(ChangeRoleRequest),
     /// Transfers leadership.
     #[prost(message, tag = "5")]
     StepDown(StepDownRequest),
@@ -290,6 +293,17 @@ pub struct RemoveNodeRequest {
     /// Whether to remove the node even if the remaining reachable voters would not form a quorum.
     #[prost(bool, tag = "2")]
     pub force: bool,
+}
+
+/// A request to promote or demote a member; see [`OperationMessage::ChangeRole`].
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub struct ChangeRoleRequest {
+    /// The user-assigned ID of the member.
+    #[prost(string, tag = "1")]
+    pub name: String,
+    /// True for a promotion to a voter, and false for a demotion to a read replica.
+    #[prost(bool, tag = "2")]
+    pub voter: bool,
 }
 
 /// A request to transfer leadership to another voter; see [`OperationMessage::StepDown`].

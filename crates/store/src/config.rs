@@ -25,7 +25,7 @@ pub struct Config {
     pub name: String,
     /// The advertised inter-node address.
     pub address: String,
-    /// True if this node becomes a voter once it has caught up; false for a read replica.
+    /// Whether this node joins as a voter or as a read replica. Once it is a member, the membership decides its role.
     pub voter: bool,
     /// Interval at which the leader sends heartbeats.
     pub heartbeat_interval: Duration,

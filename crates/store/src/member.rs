@@ -110,7 +110,7 @@ pub enum AddMemberOutcome {
 pub enum Leadership {
     /// The node has won an election, has not stepped down, and knows of no newer leader.
     Elected,
-    /// The node is also a member, and a quorum has responded to it recently. It accepts writes and membership changes.
+    /// The node is also still a voter, and a quorum has responded to it recently. It accepts writes and membership changes.
     Active,
     /// The node has also applied every entry of earlier terms, so its database has the writes that earlier leaders
     /// acknowledged.

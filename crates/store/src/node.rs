@@ -28,6 +28,7 @@ pub mod load;
 mod log_space;
 pub mod membership;
 mod open;
+mod promotion;
 pub mod proposal_queue;
 mod read_metrics;
 mod reader;

@@ -1,36 +1,24 @@
-//! Cluster endpoints: membership, leadership, readiness, operator commands and the client's permissions.
+//! Cluster endpoints: the members, the leader, operator commands and the client's permissions.
 
-use std::collections::HashMap;
 use std::io::ErrorKind;
-use std::ops::ControlFlow;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use common::duration;
 use common::responses::cluster::StartedVerification;
 use futures_util::future::join_all;
-use hyper::header::CONTENT_TYPE;
 use hyper::{Method, StatusCode};
-use protocol::request::Statement;
-use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
-use serde::Deserialize;
 use serde_json::{Value, json};
-use service::message::{RemoveNodeRequest, StepDownRequest};
 use service::peers::{NodeDescription, PeerError};
-use service::{Error, FailureKind, Permission, Served, Service, query_local};
-use store::Node;
+use service::{FailureKind, Permission, Served, Service};
 use store::member::ClusterMember;
 
 use crate::endpoint::PathMatch::{Exactly, Prefix};
 use crate::endpoint::RouteHandler::{Always, Open};
-use crate::endpoint::{
-    self, ApiRoute, GET, GET_POST, HandlerResult, POST, PROBE_METHODS, READYZ_PATH, json_route, plain_route,
-};
+use crate::endpoint::{ApiRoute, GET, GET_POST, HandlerResult, POST, json_route, membership, plain_route};
 use crate::failure;
 use crate::json::writer::{JsonWriter, Pretty};
-use crate::phase::Backend;
 use crate::request::ApiRequest;
-use crate::response::{self, ApiResponse};
+use crate::response::ApiResponse;
 
 #[cfg(test)]
 mod tests;
@@ -40,8 +28,6 @@ mod tests;
 pub const ROUTES: &[ApiRoute] = &[
     json_route("/nodes", Prefix, GET, Permission::Status, Open(|request, backend| Box::pin(handle_nodes(request, &backend.service)))),
     json_route("/leader", Exactly, GET_POST, Permission::LeaderOps, Open(|request, backend| Box::pin(handle_leader(request, &backend.service)))),
-    plain_route("/remove", Prefix, &[Method::DELETE], Permission::Remove, Open(|request, backend| Box::pin(handle_remove(request, &backend.service)))),
-    plain_route(READYZ_PATH, Prefix, PROBE_METHODS, Permission::Ready, Open(|request, backend| Box::pin(handle_readyz(request, Some(backend))))),
     plain_route("/snapshot", Exactly, POST, Permission::Snapshot, Open(|request, backend| Box::pin(handle_snapshot(request, &backend.service)))),
     json_route("/reap", Exactly, POST, Permission::Snapshot, Open(|_, _| Box::pin(handle_reap()))),
     json_route("/quorlite/hash", Exactly, GET, Permission::Status, Open(|request, backend| Box::pin(handle_hash(request, &backend.service)))),
@@ -176,11 +162,11 @@ impl NodeReport {
 /// Returns the leader (GET), or transfers leadership (POST).
 async fn handle_leader(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     if request.method == Method::POST {
-        return handle_step_down(request, service).await;
+        return membership::handle_step_down(request, service).await;
     }
     let status = service.node().status();
     let Some(leader) = status.leader else {
-        return Err(response::retry_later(Error::from(FailureKind::NoLeader)).into());
+        return Err(failure::membership_error(request, &FailureKind::NoLeader.into()).into());
     };
     let known = status.members.into_iter().find(|member| member.peer.id == leader.id);
     let member = known.unwrap_or(ClusterMember {
@@ -192,259 +178,6 @@ async fn handle_leader(request: &mut ApiRequest, service: &Service) -> HandlerRe
     let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
     node.write_json(&mut json);
     Ok(ApiResponse::json(json.out))
-}
-
-/// The body of a `POST /leader` request, which transfers leadership. `id` optionally names the new leader.
-#[derive(Debug, Default, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct StepDownBody {
-    #[serde(default)]
-    id: String,
-}
-
-async fn handle_step_down(request: &mut ApiRequest, service: &Service) -> HandlerResult {
-    let name = read_step_down_target(request).await?;
-    let wait = request.params.has_flag("wait");
-    let step_down = StepDownRequest { name, wait };
-    match service.step_down(&request.caller, step_down).await {
-        Ok(served) => Ok(endpoint::with_served_by(
-            request,
-            ApiResponse::empty(StatusCode::OK),
-            served.served_by.as_deref(),
-        )),
-        // Without a leader, there is no leadership to transfer.
-        Err(error) if error.kind() == FailureKind::NoLeader && !wait => Ok(ApiResponse::empty(StatusCode::OK)),
-        Err(error) => Err(failure::operation_error(request, "stepdown: ", &error).into()),
-    }
-}
-
-/// Reads the ID of the desired new leader from the body. Returns an empty string if the client did not name a node, in
-/// which case any suitable node may become the leader.
-#[expect(clippy::result_large_err, reason = "the error is the response itself")]
-async fn read_step_down_target(request: &mut ApiRequest) -> Result<String, ApiResponse> {
-    let is_json = request.header(CONTENT_TYPE) == Some("application/json");
-    let body = request.read_short_body().await?;
-    // Also accept a JSON object with another content type, because `curl -d` labels its body as form data.
-    if body.is_empty() || !is_json && !body.trim_ascii_start().starts_with(b"{") {
-        return Ok(String::new());
-    }
-    match serde_json::from_slice::<Option<StepDownBody>>(&body) {
-        Ok(target) => Ok(target.unwrap_or_default().id),
-        Err(error) => Err(ApiResponse::failure(
-            StatusCode::BAD_REQUEST,
-            format!("invalid JSON: {error}"),
-        )),
-    }
-}
-
-/// Removes a node from the cluster.
-async fn handle_remove(request: &mut ApiRequest, service: &Service) -> HandlerResult {
-    let body = request.read_short_body().await?;
-    let Some(name) = parse_remove_body(&body) else {
-        return Err(ApiResponse::empty(StatusCode::BAD_REQUEST).into());
-    };
-    let unknown = unknown_node_notice(service, &name);
-    let force = request.params.has_flag("force");
-    let remove = RemoveNodeRequest { name, force };
-    match service.remove_node(&request.caller, remove).await {
-        Ok(served) => {
-            let response = unknown.map_or(ApiResponse::empty(StatusCode::OK), |text| {
-                ApiResponse::text(StatusCode::OK, text)
-            });
-            Ok(endpoint::with_served_by(request, response, served.served_by.as_deref()))
-        }
-        Err(error) => Err(failure::operation_error(request, "", &error).into()),
-    }
-}
-
-/// Returns a notice if `name` is not a cluster member. Removing an unknown node still returns status 200, because tools
-/// expect that to succeed, but the notice helps an operator to spot a typo.
-fn unknown_node_notice(service: &Service, name: &str) -> Option<String> {
-    let members = service.node().status().members;
-    let mut names: Vec<&str> = members.iter().map(|member| member.peer.name.as_str()).collect();
-    if names.contains(&name) {
-        return None;
-    }
-    names.sort_unstable();
-    Some(format!(
-        "no node has the id \"{name}\", so nothing was removed; current members: {}\n",
-        names.join(", ")
-    ))
-}
-
-/// Parses a body of the form `{"id":"…"}` and returns the node ID. Returns `None` if the body is invalid or has other
-/// fields.
-fn parse_remove_body(body: &[u8]) -> Option<String> {
-    let mut fields: HashMap<String, String> = serde_json::from_slice(body).ok()?;
-    let name = fields.remove("id")?;
-    fields.is_empty().then_some(name)
-}
-
-/// How often `/readyz` polls the leader's identity or this node's status while it waits.
-const READINESS_POLL_INTERVAL: Duration = Duration::from_millis(5);
-
-/// How long `/readyz` waits on a LAN for a node that knows a leader to finish its first catch-up or its promotion.
-const CATCH_UP_WAIT_MIN: Duration = Duration::from_secs(2);
-
-/// The wait is extended by this many round trips to the leader, up to [`CATCH_UP_WAIT_MAX`].
-const CATCH_UP_ROUND_TRIPS: u32 = 8;
-
-const CATCH_UP_WAIT_MAX: Duration = Duration::from_secs(6);
-
-const NO_LEADER_LINE: &str = "[+]leader does not exist";
-
-/// Reports whether this node is ready to serve clients, with one line per check. `backend` is `None` while the node is
-/// starting.
-pub async fn handle_readyz(request: &mut ApiRequest, backend: Option<&Backend>) -> HandlerResult {
-    let mut lines = vec!["[+]node ok".to_owned()];
-    if request.params.has_flag("noleader") {
-        return Ok(readiness_response(StatusCode::OK, &lines));
-    }
-    if request.state.is_stopping() {
-        lines.push("[+]node is stopping".to_owned());
-        return Ok(readiness_response(StatusCode::SERVICE_UNAVAILABLE, &lines));
-    }
-    let Some(backend) = backend else {
-        lines.push(NO_LEADER_LINE.to_owned());
-        return Ok(readiness_response(StatusCode::SERVICE_UNAVAILABLE, &lines));
-    };
-    match check_readiness(request, &backend.service, &mut lines).await {
-        Ok(()) => Ok(readiness_response(StatusCode::OK, &lines)),
-        Err(line) => {
-            lines.push(line);
-            let waiting = backend.search_status.waiting_reason();
-            lines.extend(waiting.map(|reason| format!("[+]waiting for a cluster: {reason}")));
-            Ok(readiness_response(StatusCode::SERVICE_UNAVAILABLE, &lines))
-        }
-    }
-}
-
-/// Runs the readiness checks, and adds a line for each check that passes.
-///
-/// # Errors
-///
-/// Returns the line for the first check that fails.
-async fn check_readiness(request: &ApiRequest, service: &Service, lines: &mut Vec<String>) -> Result<(), String> {
-    let timeout = request.params.timeout();
-    let started = Instant::now();
-    let leader = describe_leader(service, timeout).await?;
-    lines.push("[+]leader ok".to_owned());
-    let wait = CATCH_UP_WAIT_MAX.min(CATCH_UP_WAIT_MIN + CATCH_UP_ROUND_TRIPS * started.elapsed());
-    wait_for_store(service.node(), leader.restore_index, wait.min(timeout)).await?;
-    lines.push("[+]store ok".to_owned());
-    let has_synced = &request.state.has_synced;
-    if request.params.has_flag("sync") {
-        wait_until_applied(service.node(), leader.commit_index, timeout).await?;
-        has_synced.store(true, Ordering::Relaxed);
-        lines.push("[+]sync ok".to_owned());
-    } else if request.params.has_flag("synced_once") && !has_synced.load(Ordering::Relaxed) {
-        // A probe is repeated, so it fails early instead of waiting for a long catch-up.
-        wait_until_applied(service.node(), leader.commit_index, wait.min(timeout)).await?;
-        has_synced.store(true, Ordering::Relaxed);
-    }
-    probe_database(service.node().clone(), timeout)
-        .await
-        .map_err(|error| format!("[+]db not ok: ({error})"))?;
-    lines.push("[+]db ok".to_owned());
-    Ok(())
-}
-
-/// Checks that the store is ready and has applied the leader's `restore_index`, or returns the line that `/readyz`
-/// reports.
-///
-/// Waits up to `timeout` if the node is only catching up. Scripts that were written for rqlite expect a node to be
-/// ready as soon as its `/status` names a leader.
-async fn wait_for_store(node: &Node, restore_index: u64, timeout: Duration) -> Result<(), String> {
-    let deadline = tokio::time::Instant::now() + timeout;
-    loop {
-        let status = node.status();
-        if let Some(reason) = status.health.quarantine {
-            return Err(format!("[+]store in quarantine: {reason}"));
-        }
-        if let Some(reason) = status.apply_wait_reason {
-            return Err(format!("[+]store is waiting: {reason}"));
-        }
-        if status.ready && status.applied.index >= restore_index {
-            return Ok(());
-        }
-        // While the leader has a restore from backup pending, every database is empty and about to be replaced.
-        let is_restoring = restore_index == u64::MAX;
-        if is_restoring || status.leader.is_none() || tokio::time::Instant::now() >= deadline {
-            return Err("[+]store not ready".to_owned());
-        }
-        tokio::time::sleep(READINESS_POLL_INTERVAL).await;
-    }
-}
-
-/// Contacts the leader and returns its description, or the line that `/readyz` reports on failure.
-///
-/// Starts over if the leader changes in the meantime. Otherwise a frozen leader would block the health checks of all
-/// nodes until `timeout`, and the whole cluster would appear to be down even after the election.
-async fn describe_leader(service: &Service, timeout: Duration) -> Result<NodeDescription, String> {
-    loop {
-        let leader = service.node().leader().ok_or(NO_LEADER_LINE)?;
-        let leader_changed = async {
-            while service.node().leader().is_some_and(|current| current.id == leader.id) {
-                tokio::time::sleep(READINESS_POLL_INTERVAL).await;
-            }
-        };
-        tokio::select! {
-            biased;
-            described = service.directory().describe_peer(&leader.address, timeout) => {
-                return described.map_err(|error| format!("[+]leader not contactable: {error}"));
-            }
-            () = leader_changed => {}
-        }
-    }
-}
-
-/// Waits until this node has applied the entry at `index`. If `timeout` elapses first, returns the line that `/readyz`
-/// reports.
-async fn wait_until_applied(node: &Node, index: u64, timeout: Duration) -> Result<(), String> {
-    let deadline = tokio::time::Instant::now() + timeout;
-    while node.status().applied.index < index {
-        if tokio::time::Instant::now() >= deadline {
-            return Err(format!("[+]sync timeout waiting for index {index}"));
-        }
-        tokio::time::sleep(READINESS_POLL_INTERVAL).await;
-    }
-    Ok(())
-}
-
-/// Checks that the database can be read.
-async fn probe_database(node: Node, timeout: Duration) -> Result<(), String> {
-    let read = tokio::task::spawn_blocking(move || {
-        let mut failure = ErrorOnlySink(None);
-        query_local(&node, &[Statement::new("SELECT 1")], Some(timeout), &mut failure)
-            .map_err(|error| error.to_string())?;
-        failure.0.map_or(Ok(()), Err)
-    });
-    read.await.unwrap_or_else(|error| Err(error.to_string()))
-}
-
-/// A row sink that records only the error of a failed read.
-struct ErrorOnlySink(Option<String>);
-
-impl RowSink for ErrorOnlySink {
-    fn columns(&mut self, _columns: &Columns) -> ControlFlow<()> {
-        ControlFlow::Continue(())
-    }
-
-    fn row(&mut self, _cells: &[CellRef<'_>]) -> ControlFlow<()> {
-        ControlFlow::Continue(())
-    }
-
-    fn end(&mut self, end: ResultEnd, _elapsed: Duration) -> ControlFlow<()> {
-        self.0 = match end {
-            ResultEnd::Complete => None,
-            ResultEnd::Failed(error) => Some(error.message),
-        };
-        ControlFlow::Continue(())
-    }
-}
-
-fn readiness_response(status: StatusCode, lines: &[String]) -> ApiResponse {
-    ApiResponse::text(status, lines.join("\n"))
 }
 
 /// The response body of `/reap`, which in rqlite deletes old snapshots. Quorlite does not store snapshots as separate
@@ -532,7 +265,7 @@ async fn handle_resync(request: &mut ApiRequest, service: &Service) -> HandlerRe
 }
 
 /// The permissions that `/quorlite/me` reports, with their names in the users file.
-const PERMISSION_NAMES: [(&str, Permission); 10] = [
+const PERMISSION_NAMES: [(&str, Permission); 12] = [
     ("execute", Permission::Execute),
     ("query", Permission::Query),
     ("load", Permission::Load),
@@ -541,6 +274,8 @@ const PERMISSION_NAMES: [(&str, Permission); 10] = [
     ("status", Permission::Status),
     ("ready", Permission::Ready),
     ("remove", Permission::Remove),
+    ("promote", Permission::Promote),
+    ("demote", Permission::Demote),
     ("leader-ops", Permission::LeaderOps),
     ("ui", Permission::Ui),
 ];

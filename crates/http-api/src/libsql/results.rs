@@ -220,7 +220,7 @@ impl From<TruncatedBody> for HranaError {
 impl From<Error> for HranaError {
     fn from(error: Error) -> Self {
         let code = match error.kind() {
-            FailureKind::Rejected | FailureKind::NoSuchTable => {
+            FailureKind::Rejected | FailureKind::NoSuchTable | FailureKind::NoSuchNode => {
                 // `sqlite_code` is 0 unless SQLite rejected the request.
                 return Self::from_sqlite(&SqlError {
                     has_position: error.has_sql_position,

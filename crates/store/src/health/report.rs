@@ -104,6 +104,9 @@ pub(crate) struct HealthReport {
     /// True if the node requests that the cluster enable change capture.
     #[prost(bool, tag = "12")]
     pub wants_changes: bool,
+    /// True if the node delivers row changes to a webhook while it is the leader.
+    #[prost(bool, tag = "110")]
+    pub delivers_changes: bool,
     /// The memory that the node allows for applying one entry, in bytes.
     #[prost(int64, tag = "20")]
     pub entry_memory_max: i64,

@@ -1,10 +1,12 @@
-//! Creates a cluster, and adds and removes members.
+//! Creates a cluster, adds and removes members, and changes their roles.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use metrics::{Counter, Registry};
 use net::BoxFuture;
 use protocol::entry::ClusterSettings;
+use protocol::version::ClusterVersion;
 use raft_log::Log;
 use tokio::time::Instant;
 use tracing::info;
@@ -20,12 +22,13 @@ use crate::node::admission::Admission;
 use crate::node::components::Components;
 use crate::node::extensions;
 use crate::node::handover::Handover;
+use crate::node::promotion::Promotions;
 use crate::node::rejoin::RejoinPurge;
 use crate::raft::control::KeepDatabaseCause;
 use crate::raft::election::Elections;
 use crate::raft::election::successor::TransferReason;
 use crate::raft::election::transfer::LeadershipTransfers;
-use crate::raft::membership_changes::MembershipChanges;
+use crate::raft::membership_changes::{Departure, MembershipChanges};
 use crate::raft::{RaftNode, control};
 use crate::recovery::identity::NodeIdentity;
 
@@ -41,6 +44,9 @@ pub struct Membership {
     databases: Arc<Databases>,
     handover: Handover,
     rejoin_purge: RejoinPurge,
+    promotions: Promotions,
+    promotion_counters: RoleCounters,
+    demotion_counters: RoleCounters,
     random: Arc<dyn Random>,
     progress_timeout: Duration,
     report_interval: Duration,
@@ -48,6 +54,25 @@ pub struct Membership {
     stops_when_removed: bool,
     former_member: Option<Peer>,
     former_cluster_ids: Vec<u64>,
+}
+
+/// Counts the requests for one role.
+#[derive(Clone)]
+struct RoleCounters {
+    changed: Counter,
+    unchanged: Counter,
+}
+
+impl RoleCounters {
+    fn register(registry: &Registry, name: &'static str) -> Self {
+        let help =
+            "Total number of these requests that this node completed as the leader, by whether the role changed.";
+        let requests = registry.counter_family(name, help);
+        Self {
+            changed: requests.with_labels(&[("outcome", "changed")]),
+            unchanged: requests.with_labels(&[("outcome", "unchanged")]),
+        }
+    }
 }
 
 impl Membership {
@@ -62,6 +87,9 @@ impl Membership {
             databases: components.databases.clone(),
             handover,
             rejoin_purge: RejoinPurge::new(components),
+            promotions: Promotions::new(components),
+            promotion_counters: RoleCounters::register(&components.environment.metrics, "quorlite_promotions_total"),
+            demotion_counters: RoleCounters::register(&components.environment.metrics, "quorlite_demotions_total"),
             random: components.environment.random.clone(),
             progress_timeout: components.config.progress_timeout(),
             report_interval: components.config.compare_interval,
@@ -113,7 +141,7 @@ impl Membership {
     }
 
     /// Adds a node as a learner (leader only). A voter is later promoted in the background. A member with the same name or
-    /// address is removed first.
+    /// address is removed first, if it is the only such member and has the same role.
     ///
     /// # Errors
     ///
@@ -156,21 +184,68 @@ impl Membership {
             };
             if member.peer.id != self.raft_node.id() {
                 self.rejoin_purge.purge_before_removal(&member.peer).await;
-                return self.changes.remove_member(member.peer.id, policy).await;
             }
-            self.changes.check_removal(member.peer.id, policy).await?;
-            match self
-                .handover
-                .hand_over_to_up_to_date_voter(TransferReason::Removal)
-                .await
-            {
-                Ok(()) => Err(self.raft_node.make_not_leader_error()),
-                Err(Error::Membership(MembershipError::NoPeer)) => {
-                    Err(KeepDatabaseCause::NoSuccessor.reject(&format!("remove {name}")))
-                }
-                Err(error) => Err(error),
-            }
+            self.depart(&member.peer, Departure::Removal(policy)).await
         })
+    }
+
+    /// Promotes or demotes the member `name` (leader only). A promotion waits until
+    /// the node has caught up and counts toward the quorum.
+    ///
+    /// # Errors
+    ///
+    /// Returns [`MembershipError::UnknownNode`] if there is no such member. A demotion fails like [`Self::remove_member`].
+    /// A promotion returns [`MembershipError::Rejected`] if the node does not catch up, or could not be the leader.
+    pub fn change_role<'a>(&'a self, name: &'a str, kind: MemberKind) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let term = self.raft_node.require_leadership(Leadership::Active)?;
+            // A new leader may have an uncommitted change of this role, and may not have applied the cluster version yet.
+            let is_settled = || {
+                let status = self.raft_node.status();
+                status.membership == status.committed_membership && self.raft_node.is_leader(Leadership::Current)
+            };
+            let settled = tokio::time::timeout(self.progress_timeout, term.run(self.raft_node.wait_until(is_settled)));
+            settled.await.map_err(|_| Error::NotReady)???;
+            let member = self.members().into_iter().find(|member| member.peer.name == name);
+            let member = member.ok_or(Error::Membership(MembershipError::UnknownNode))?;
+            let (counters, has_role) = match kind {
+                MemberKind::Voter => (&self.promotion_counters, member.is_active_voter()),
+                MemberKind::ReadReplica => (&self.demotion_counters, !member.voter),
+            };
+            if has_role {
+                counters.unchanged.inc();
+                return Ok(());
+            }
+            if self.raft_node.state.applier.cluster_version() < ClusterVersion::V9 {
+                let reason = "a role can be changed only after all nodes have been upgraded to 0.4.0 or later";
+                return Err(Error::Membership(MembershipError::Rejected(reason.to_owned())));
+            }
+            match kind {
+                MemberKind::Voter => term.run(self.promotions.promote(&member.peer)).await??,
+                MemberKind::ReadReplica => self.depart(&member.peer, Departure::Demotion).await?,
+            }
+            counters.changed.inc();
+            Ok(())
+        })
+    }
+
+    /// Removes or demotes `member`. If that is this node, only hands over, and returns [`Error::NotLeader`].
+    async fn depart(&self, member: &Peer, departure: Departure) -> Result<(), Error> {
+        if member.id != self.raft_node.id() {
+            return self.changes.depart(member.id, departure).await;
+        }
+        self.changes.check_departure(member.id, departure).await?;
+        let reason = match departure {
+            Departure::Removal(_) => TransferReason::Removal,
+            Departure::Demotion => TransferReason::Demotion,
+        };
+        match self.handover.hand_over_to_up_to_date_voter(reason).await {
+            Ok(()) => Err(self.raft_node.make_not_leader_error()),
+            Err(Error::Membership(MembershipError::NoPeer)) => {
+                Err(KeepDatabaseCause::NoSuccessor.reject(&departure.describe(&member.name)))
+            }
+            Err(error) => Err(error),
+        }
     }
 
     /// Handles another member's report that this node was removed. A removed node does not receive that log entry. Stops

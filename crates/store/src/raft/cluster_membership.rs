@@ -5,11 +5,13 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use openraft::ChangeMembers;
+use openraft::raft::Precondition;
 use protocol::Position;
 
 use crate::error::{Error, MembershipError};
-use crate::member::{ClusterMember, NodeId, Peer};
-use crate::raft::proposal::{MemberRecord, Membership, StoredMembership, position};
+use crate::member::{ClusterMember, MemberKind, NodeId, Peer};
+use crate::raft::proposal::{MemberRecord, Membership, StoredMembership, TypeConfig, position};
 use crate::raft::{codec, membership};
 
 /// The members of a cluster, as of one membership entry. The default value has no members. Cloning is cheap.
@@ -99,6 +101,11 @@ impl ClusterMembership {
         self.0.get_node(&id).is_some_and(|record| !record.voter)
     }
 
+    /// Returns whether `id` is a voter that is still catching up.
+    pub(crate) fn is_joining_voter(&self, id: u64) -> bool {
+        self.contains(id) && !self.is_read_replica(id) && !self.is_voter(id)
+    }
+
     /// Returns whether there is a voter other than `me`.
     pub(crate) fn has_other_voters(&self, me: NodeId) -> bool {
         self.voter_ids().any(|voter| voter != me.0)
@@ -107,6 +114,22 @@ impl ClusterMembership {
     /// Returns whether the voters for which `counts` returns true form a quorum.
     pub(crate) fn is_quorum(&self, counts: impl Fn(u64) -> bool) -> bool {
         membership::quorum_value(self.0.membership(), counts) == Some(true)
+    }
+
+    /// Returns the change that records `kind` for the member `id`. It does not change who counts toward the quorum.
+    pub(super) fn assign_kind(&self, id: u64, kind: MemberKind) -> ChangeMembers<u64, MemberRecord> {
+        let voter = kind == MemberKind::Voter;
+        let record = self.0.get_node(&id).cloned();
+        ChangeMembers::SetNodes(BTreeMap::from_iter(
+            record.map(|record| (id, MemberRecord { voter, ..record })),
+        ))
+    }
+
+    /// Returns the condition that this is still the latest membership when a change is appended.
+    pub(super) fn require_unchanged(&self) -> Precondition<TypeConfig> {
+        Precondition::LastMembershipLogId {
+            last_membership_log_id: *self.0.log_id(),
+        }
     }
 
     /// Describes a member for log messages, e.g. `n2 at db2:4002`.

@@ -129,7 +129,7 @@ impl RaftNode {
             }
             Leadership::Active => {
                 self.has_leadership(metrics, Leadership::Elected)
-                    && metrics.membership_config.get_node(&self.id.0).is_some()
+                    && membership::is_listed_as_voter(metrics)
                     && self.has_quorum_contact(metrics)
             }
             Leadership::Current => {

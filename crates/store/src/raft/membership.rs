@@ -98,3 +98,9 @@ pub(super) fn is_removed(metrics: &RaftMetrics) -> bool {
     let membership = metrics.committed_membership_config.membership();
     membership.nodes().next().is_some() && membership.get_node(&metrics.id).is_none()
 }
+
+/// Returns whether the latest membership in the log lists this node as a voter, or as a voter that is catching up.
+pub(super) fn is_listed_as_voter(metrics: &RaftMetrics) -> bool {
+    let record = metrics.membership_config.get_node(&metrics.id);
+    record.is_some_and(|record| record.voter)
+}

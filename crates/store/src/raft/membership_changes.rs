@@ -1,4 +1,4 @@
-//! Membership changes: adding, promoting and removing members, and automatically removing (reaping) unreachable
+//! Membership changes: adding, promoting, demoting and removing members, and automatically removing (reaping) unreachable
 //! members.
 //!
 //! A new voter does not count toward the quorum until it has caught up. It joins as a learner, and
@@ -10,7 +10,8 @@
 //! therefore wait for that write. The removal of a voter does not, because it may be urgent.
 //!
 //! A voter's database may have the only copy of a result, so only a leader that has every result removes a voter
-//! ([`rules::may_give_up_database`]). A leader therefore never removes itself, but hands over first.
+//! ([`rules::may_give_up_database`]). A leader therefore never removes itself, but hands over first. A read replica can be
+//! reaped or resynced at any time, so the same rules apply to a demotion.
 //!
 //! Node identities are never reused. A wiped node rejoins with a new identity, and its old identity is removed first.
 
@@ -64,6 +65,30 @@ const VOTERS_AFTER_REAP_MIN: usize = 2;
 const REAP_WAIT_MAX: Duration = Duration::from_secs(1);
 
 const JOIN_POSTPONED_ERROR: Error = Error::Overloaded("a write or another join is in progress; try again");
+
+/// How a member gives up its role.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Departure {
+    Removal(RemovalPolicy),
+    /// A voter becomes a read replica.
+    Demotion,
+}
+
+impl Departure {
+    const SAFE_REMOVAL: Self = Self::Removal(RemovalPolicy::PreserveQuorum);
+
+    /// Returns the action for an error message, e.g. `remove n1`.
+    pub(crate) fn describe(self, name: &str) -> String {
+        match self {
+            Self::Removal(_) => format!("remove {name}"),
+            Self::Demotion => format!("demote {name}"),
+        }
+    }
+
+    fn preserves_quorum(self) -> bool {
+        self != Self::Removal(RemovalPolicy::Force)
+    }
+}
 
 /// Changes the membership of the cluster. Except for [`Self::initialize`], this requires being the leader.
 pub(crate) struct MembershipChanges {
@@ -136,38 +161,41 @@ impl MembershipChanges {
                 record.name, record.address, peer.address
             ))));
         }
-        let conflicting = find_conflicting_members(&membership, &peer, former);
+        let replaced = find_replaced_member(&membership, &peer, kind, former)?;
         let prepare = async {
             self.wait_for_possible_override(kind).await?;
             // The lock also serializes joins.
             let executing = self.node.execution_lock.lock().await;
             let latest = self.leader_metrics()?.membership_config;
-            if find_conflicting_members(latest.membership(), &peer, former) != conflicting {
+            if find_replaced_member(latest.membership(), &peer, kind, former)? != replaced {
                 // The caller has not checked whether a node that has joined in the meantime may be replaced.
                 return Err(JOIN_POSTPONED_ERROR);
             }
             // A voter that returns with its database loses no result, unless a sole voter overrides in between.
-            let leaves_two_voters = count_voters_except(latest.membership(), &conflicting) >= 2;
+            let leaves_two_voters = count_voters_except(latest.membership(), replaced.as_slice()) >= 2;
             let returning = former.filter(|_| voter && leaves_two_voters);
-            let mut term = None;
-            for id in conflicting.iter().filter(|id| returning != Some(NodeId(**id))) {
-                term = term.or(self.prepare_removal(*id).await?);
-            }
-            Ok((executing, term))
+            let term = match replaced.filter(|id| returning != Some(NodeId(*id))) {
+                Some(id) => self.prepare_departure(id, Departure::SAFE_REMOVAL).await?,
+                None => None,
+            };
+            Ok((executing, term, ClusterMembership(latest)))
         };
         // The wait is limited, so that the joining node learns that the leader is alive.
         let prepared = tokio::time::timeout(self.node.timeouts.stall, prepare).await;
-        let (_executing, term) = prepared.map_err(|_| JOIN_POSTPONED_ERROR)??;
-        for id in &conflicting {
-            self.commit_removal(*id, term, None).await?;
+        let (_executing, term, checked) = prepared.map_err(|_| JOIN_POSTPONED_ERROR)??;
+        if let Some(id) = replaced {
+            // A demotion does not take the lock, so the member's role can still change.
+            match self
+                .commit_departure(id, Departure::SAFE_REMOVAL, term, Some(checked))
+                .await
+            {
+                Err(Error::Membership(MembershipError::ConcurrentChange)) => return Err(JOIN_POSTPONED_ERROR),
+                removed => removed?,
+            }
         }
         info!(node = %peer, voter, "adding node");
         self.commit_addition(&peer, kind).await?;
-        Ok(if conflicting.is_empty() {
-            AddMemberOutcome::Added
-        } else {
-            AddMemberOutcome::Replaced
-        })
+        Ok(replaced.map_or(AddMemberOutcome::Added, |_| AddMemberOutcome::Replaced))
     }
 
     /// Adds `peer` as a learner, unless a member has its name or address.
@@ -187,10 +215,8 @@ impl MembershipChanges {
                 cluster: cluster_id(checked.membership()),
             };
             let change = ChangeMembers::AddNodes(BTreeMap::from([(peer.id.0, record)]));
-            let same_membership = Precondition::LastMembershipLogId {
-                last_membership_log_id: *checked.log_id(),
-            };
-            match self.change_membership(change, vec![same_membership]).await {
+            let checked = ClusterMembership(checked);
+            match self.change_membership(change, vec![checked.require_unchanged()]).await {
                 Err(Error::Membership(MembershipError::ConcurrentChange)) => {}
                 result => return result,
             }
@@ -252,8 +278,20 @@ impl MembershipChanges {
         self.change_membership(ChangeMembers::SetNodes(nodes), Vec::new()).await
     }
 
-    /// Checks that `policy` allows the removal of the member `id`, and that it is not the last voter.
-    pub(crate) async fn check_removal(&self, id: NodeId, policy: RemovalPolicy) -> Result<(), Error> {
+    /// Makes the read replica `id` a voter that is catching up, which [`Self::run_pending_change`] then promotes. Does
+    /// nothing to any other member.
+    pub(crate) async fn admit_as_voter(&self, id: NodeId) -> Result<(), Error> {
+        let _executing = self.node.execution_lock.lock().await;
+        let checked = self.node.membership();
+        if !checked.is_read_replica(id.0) {
+            return Ok(());
+        }
+        let change = checked.assign_kind(id.0, MemberKind::Voter);
+        self.change_membership(change, vec![checked.require_unchanged()]).await
+    }
+
+    /// Checks that the cluster can do without the vote of the member `id`.
+    pub(crate) async fn check_departure(&self, id: NodeId, departure: Departure) -> Result<(), Error> {
         let membership = self.node.membership();
         let Some(member) = membership.peer(id.0).filter(|_| membership.is_voter(id.0)) else {
             return Ok(());
@@ -262,31 +300,30 @@ impl MembershipChanges {
             let text = format!("need at least one voter in configuration: {} is the last", member.name);
             return Err(Error::Membership(MembershipError::Rejected(text)));
         }
-        match policy {
-            RemovalPolicy::PreserveQuorum => {
-                // A former leader receives no responses, so it would report healthy voters as unreachable.
-                let term = self.node.require_leadership(Leadership::Active)?;
-                term.run(self.check_quorum_without(id.0, &member.name)).await?
-            }
-            RemovalPolicy::Force => Ok(()),
+        if !departure.preserves_quorum() {
+            return Ok(());
         }
+        // A former leader receives no responses, so it would report healthy voters as unreachable.
+        let term = self.node.require_leadership(Leadership::Active)?;
+        term.run(self.check_quorum_without(&member, departure)).await?
     }
 
-    /// Removes the member `id`, which must not be this node. See [`crate::node::membership::Membership::remove_member`].
-    pub(crate) async fn remove_member(&self, id: NodeId, policy: RemovalPolicy) -> Result<(), Error> {
+    /// Removes or demotes the member `id`, which must not be this node. See
+    /// [`crate::node::membership::Membership::remove_member`].
+    pub(crate) async fn depart(&self, id: NodeId, departure: Departure) -> Result<(), Error> {
         let _executing = if self.node.membership().is_voter(id.0) {
             None
         } else {
             Some(self.node.execution_lock.lock().await)
         };
-        // Preparing the removal restarts the running write, which a rejected request must not do.
-        self.check_removal(id, policy).await?;
-        let term = self.prepare_removal(id.0).await?;
+        // The preparation restarts the running write, which a rejected request must not do.
+        self.check_departure(id, departure).await?;
+        let term = self.prepare_departure(id.0, departure).await?;
         loop {
-            // Two removals that each preserve the quorum can destroy it together.
-            let checked = (policy == RemovalPolicy::PreserveQuorum).then(|| self.node.membership());
-            self.check_removal(id, policy).await?;
-            match self.commit_removal(id.0, term, checked).await {
+            // Two departures that each preserve the quorum can destroy it together.
+            let checked = departure.preserves_quorum().then(|| self.node.membership());
+            self.check_departure(id, departure).await?;
+            match self.commit_departure(id.0, departure, term, checked).await {
                 Err(Error::Membership(MembershipError::ConcurrentChange)) => {}
                 result => return result,
             }
@@ -294,8 +331,8 @@ impl MembershipChanges {
     }
 
     /// If the member `id` is a voter or is joining as one, waits until this leader durably has every result of that
-    /// member, and returns the term in which the removal must be appended.
-    async fn prepare_removal(&self, id: u64) -> Result<Option<u64>, Error> {
+    /// member, and returns the term in which its departure must be appended.
+    async fn prepare_departure(&self, id: u64, departure: Departure) -> Result<Option<u64>, Error> {
         let term = self.node.require_leadership(Leadership::Active)?;
         let membership = self.node.membership();
         let Some(member) = membership.peer(id).filter(|_| !membership.is_read_replica(id)) else {
@@ -304,16 +341,16 @@ impl MembershipChanges {
         fault!(RemovalByLaggingLeader, return Ok(None));
         let prepare = async {
             let current = control::wait_for_current_leader(&self.node, member.id).await;
-            current.map_err(|cause| cause.reject(&format!("remove {}", member.name)))?;
+            current.map_err(|cause| cause.reject(&departure.describe(&member.name)))?;
             self.executor.sync_applied_urgently(&self.node.state).await
         };
         term.run(prepare).await??;
         Ok(Some(term.number))
     }
 
-    /// Checks that a quorum of the voters other than `id` is reachable. Otherwise nothing could be committed after the
-    /// removal, including the removal itself.
-    async fn check_quorum_without(&self, id: u64, name: &str) -> Result<(), Error> {
+    /// Checks that a quorum of the voters other than `member` is reachable. Otherwise nothing could be committed after
+    /// the departure, including the departure itself.
+    async fn check_quorum_without(&self, member: &Peer, departure: Departure) -> Result<(), Error> {
         let wait_max =
             QUORUM_CHECK_TIME_MIN.max(3 * self.node.timeouts.heartbeat_interval) + 2 * self.node.voter_latency();
         // Count only responses that arrive from now on, because a node that responded a moment ago may have stopped
@@ -322,15 +359,20 @@ impl MembershipChanges {
         let responded_at = |voter| self.node.links.find(voter)?.status.responded_at();
         loop {
             let (remaining, unreachable) = self.node.with_metrics(|metrics| {
-                remaining_voter_status(metrics, id, |voter| responded_at(voter) > Some(started))
+                remaining_voter_status(metrics, member.id.0, |voter| responded_at(voter) > Some(started))
             });
             if remaining == 0 || unreachable.len() < remaining.div_ceil(2) {
                 return Ok(());
             }
             if started.elapsed() >= wait_max {
+                let alternative = match departure {
+                    Departure::Removal(_) => ", or force the removal",
+                    Departure::Demotion => "",
+                };
                 return Err(Error::Membership(MembershipError::Rejected(format!(
-                    "cannot remove {name} without losing quorum: of the {remaining} remaining voters, {} did not \
-                     respond within {wait_max:.0?}; start or remove the unreachable nodes first, or force the removal",
+                    "cannot {} without losing quorum: of the {remaining} remaining voters, {} did not respond within \
+                     {wait_max:.0?}; start or remove the unreachable nodes first{alternative}",
+                    departure.describe(&member.name),
                     unreachable.join(", ")
                 ))));
             }
@@ -338,11 +380,12 @@ impl MembershipChanges {
         }
     }
 
-    /// Removes the member `id`. `term` is the result of [`Self::prepare_removal`]. If the removal was `checked`
-    /// against a membership that is no longer the latest, returns [`MembershipError::ConcurrentChange`].
-    async fn commit_removal(
+    /// Removes or demotes the member `id`. `term` is the result of [`Self::prepare_departure`]. If the change was
+    /// `checked` against a membership that is no longer the latest, returns [`MembershipError::ConcurrentChange`].
+    async fn commit_departure(
         &self,
         id: u64,
+        departure: Departure,
         term: Option<u64>,
         checked: Option<ClusterMembership>,
     ) -> Result<(), Error> {
@@ -351,18 +394,19 @@ impl MembershipChanges {
         if !membership.contains(id) {
             return Ok(());
         }
-        info!(node = membership.describe_member(id), "removing node");
-        let change = if membership.is_voter(id) {
-            ChangeMembers::RemoveVoters(BTreeSet::from([id]))
+        let record_change = if departure == Departure::Demotion {
+            info!(node = membership.describe_member(id), "demoting node to read replica");
+            // A record that still says `voter` would make the leader promote the node again.
+            membership.assign_kind(id, MemberKind::ReadReplica)
         } else {
+            info!(node = membership.describe_member(id), "removing node");
             ChangeMembers::RemoveNodes(BTreeSet::from([id]))
         };
+        let change = ChangeMembers::Batch(vec![ChangeMembers::RemoveVoters(BTreeSet::from([id])), record_change]);
         let same_term = term.map(|term| Precondition::CommittedLeaderId {
             committed_leader_id: term.into(),
         });
-        let same_membership = checked.map(|checked| Precondition::LastMembershipLogId {
-            last_membership_log_id: *checked.0.log_id(),
-        });
+        let same_membership = checked.map(|checked| checked.require_unchanged());
         let preconditions = same_term.into_iter().chain(same_membership).collect();
         self.change_membership(change, preconditions).await
     }
@@ -414,12 +458,9 @@ impl MembershipChanges {
                 return;
             }
             let _executing = self.node.execution_lock.lock().await;
-            // The learner may have failed during the wait.
-            if find_promotable_learner(&self.node.metrics(), |other| {
-                other == id && self.node.links.is_reachable(id)
-            })
-            .is_none()
-            {
+            // The learner may have failed or been demoted during the wait.
+            let latest = self.node.metrics();
+            if find_promotable_learner(&latest, |other| other == id && self.node.links.is_reachable(id)).is_none() {
                 return;
             }
             info!(
@@ -427,7 +468,8 @@ impl MembershipChanges {
                 "promoting node to voter"
             );
             let promotion = ChangeMembers::AddVoterIds(BTreeSet::from([id]));
-            if let Err(error) = self.change_membership(promotion, Vec::new()).await {
+            let unchanged = ClusterMembership(latest.membership_config).require_unchanged();
+            if let Err(error) = self.change_membership(promotion, vec![unchanged]).await {
                 warn!(%error, "could not promote node, will retry");
             }
         }
@@ -512,14 +554,17 @@ impl MembershipChanges {
             Some(guard)
         };
         let prepare = async {
-            let check = || self.check_removal(member.peer.id, RemovalPolicy::PreserveQuorum);
+            let check = || self.check_departure(member.peer.id, Departure::SAFE_REMOVAL);
             check().await?;
-            let term = self.prepare_removal(id).await?;
+            let term = self.prepare_departure(id, Departure::SAFE_REMOVAL).await?;
             check().await.map(|()| term)
         };
         let removed = match prepare.await {
             Ok(_) if self.node.links.find(id).and_then(|link| link.status.responded_at()) >= Some(chosen_at) => return,
-            Ok(term) => self.commit_removal(id, term, Some(membership)).await,
+            Ok(term) => {
+                self.commit_departure(id, Departure::SAFE_REMOVAL, term, Some(membership))
+                    .await
+            }
             Err(error) => Err(error),
         };
         match removed {
@@ -606,7 +651,7 @@ async fn commit_membership_change(
     let wait = raft.wait(None);
     let response = tokio::select! {
         biased;
-        response = raft.change_membership_if(change, false, preconditions) => response?,
+        response = raft.change_membership_if(change, true, preconditions) => response?,
         Ok(_) = wait.metrics(is_committed, "membership change") => return Ok(()),
     };
     // openraft can also respond before it updates its metrics, from which this node reads the membership. The wait
@@ -622,6 +667,42 @@ fn find_conflicting_members(membership: &Membership, peer: &Peer, former: Option
         record.name == peer.name || record.address == peer.address || former == Some(NodeId(**id))
     };
     membership.nodes().filter(is_conflicting).map(|(id, _)| *id).collect()
+}
+
+/// Returns the member that `peer` replaces by joining as `kind`, if there is one.
+///
+/// # Errors
+///
+/// A join replaces at most one member, and only with the same role. Otherwise a user who may only add read replicas could
+/// remove a voter that is restarting.
+fn find_replaced_member(
+    membership: &Membership,
+    peer: &Peer,
+    kind: MemberKind,
+    former: Option<NodeId>,
+) -> Result<Option<u64>, Error> {
+    let conflicting = find_conflicting_members(membership, peer, former);
+    let records = Vec::from_iter(conflicting.iter().filter_map(|id| membership.get_node(id)));
+    let reason = match records[..] {
+        [] => return Ok(None),
+        [record] if record.voter == (kind == MemberKind::Voter) => return Ok(Some(conflicting[0])),
+        [MemberRecord { name, voter, .. }] => format!(
+            "join would replace node of different suffrage: {name} is a {}; choose another -node-id and address, start \
+             with -raft-non-voter={}, or remove {name} first",
+            if *voter { "voter" } else { "read replica" },
+            !voter
+        ),
+        _ => format!(
+            "join would replace more than one node: {}; remove the obsolete members first",
+            Vec::from_iter(
+                records
+                    .iter()
+                    .map(|record| format!("{} at {}", record.name, record.address))
+            )
+            .join(", ")
+        ),
+    };
+    Err(Error::Membership(MembershipError::Rejected(reason)))
 }
 
 /// Returns the number of voters that are not `excluded`, including the voters that are still joining.

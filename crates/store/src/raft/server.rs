@@ -18,6 +18,7 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt, stream};
 use net::{Channel, Duplex};
 use protocol::entry::ExtensionSet;
+use protocol::fault;
 use tracing::debug;
 
 use crate::database::Databases;
@@ -161,6 +162,7 @@ impl PeerServer {
             }
             ControlRequestKind::Health(request) => {
                 let mut report = self.build_health_report();
+                self.store_evidence_before_first_vote().await;
                 if request.known_hashes == Some(report.digest_hashes()) {
                     report.state_hashes.clear();
                     report.omits_hashes = true;
@@ -174,6 +176,15 @@ impl PeerServer {
         })
     }
 
+    /// The leader gives a node its vote only after a health report. A promoted read replica must have stored the floors by
+    /// then, because it has so far kept them only in memory.
+    async fn store_evidence_before_first_vote(&self) {
+        fault!(UnstoredFloors, return);
+        if self.node.membership().is_joining_voter(self.node.id.0) {
+            self.node.store_evidence().await;
+        }
+    }
+
     fn build_health_report(&self) -> HealthReport {
         let state = &self.node.state;
         let extensions = self.databases.extensions().available();
@@ -183,6 +194,7 @@ impl PeerServer {
         report.delivered = self.changes.delivered();
         report.archived = state.archived_index.load(Ordering::Relaxed);
         report.upload_attempt = state.running_upload.attempt();
+        report.delivers_changes = self.changes.delivery_poll_interval().is_some();
         report.wants_changes = self.changes.is_capture_requested();
         report.entry_memory_max = self.databases.options().limits.entry_memory_max;
         report.apply_time_max_ms = state.applier.apply_time_max_ms();

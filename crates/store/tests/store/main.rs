@@ -41,6 +41,7 @@ mod read_replicas;
 mod recovery;
 mod removals;
 mod restarts;
+mod roles;
 mod single_node;
 mod statement_corruption;
 mod streams;

@@ -152,6 +152,8 @@ pub enum Mutation {
     BackupWithoutConfirmation,
     /// The vote of a voter that has lost acknowledged entries counts like any other vote (invariant D1).
     NoFloorCheck,
+    /// A promoted read replica gets its vote before it has stored the floors of the other voters (invariant D1).
+    UnstoredFloors,
     /// A node does not check that the leader's history contains its own entries, so a snapshot can replace the last
     /// copy of a write (invariant D1).
     NoSnapshotCheck,
@@ -229,6 +231,7 @@ pub const MUTATION_NAMES: &[(&str, Mutation)] = &[
     ("read-after-stall", Mutation::ReadAfterStall),
     ("backup-without-confirmation", Mutation::BackupWithoutConfirmation),
     ("no-floor-check", Mutation::NoFloorCheck),
+    ("unstored-floors", Mutation::UnstoredFloors),
     ("no-snapshot-check", Mutation::NoSnapshotCheck),
     ("keep-unreachable-leader", Mutation::KeepUnreachableLeader),
     ("elect-before-identity-check", Mutation::ElectBeforeIdentityCheck),

@@ -40,6 +40,8 @@ const EXPECTED_EVENTS: &[&str] = &[
     "clock jump",
     "last-copy stops",
     "corrupt pages found",
+    "demotions",
+    "promotions",
     "disrupted election",
     "disk error",
     "edge case requests",

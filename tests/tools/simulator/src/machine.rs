@@ -314,7 +314,7 @@ impl Machine {
         self.state.lock().is_retiring = is_retiring;
     }
 
-    /// Returns whether the machine is being removed from the cluster.
+    /// Returns whether the machine is being removed from the cluster, or has another role than planned.
     pub fn is_retiring(&self) -> bool {
         self.state.lock().is_retiring
     }

@@ -50,6 +50,7 @@ mod release;
 mod removal;
 mod resume;
 mod retained_changes;
+mod roles;
 mod run;
 mod sql;
 mod takeover;

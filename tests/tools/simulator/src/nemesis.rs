@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use store::member::Leadership;
+use store::member::{Leadership, MemberKind};
 
 use crate::bit_rot::CorruptionKind;
 use crate::differences::Redundancy;
@@ -19,7 +19,7 @@ use crate::process::CrashKind;
 use crate::release::Release;
 use crate::rng::SeededRng;
 use crate::world::World;
-use crate::{clones, differences, page_corruption, poison, recovery, rejoin, removal, resume, takeover};
+use crate::{clones, differences, page_corruption, poison, recovery, rejoin, removal, resume, roles, takeover};
 
 /// Timeout for an operation that the nemesis triggers or waits for, such as a snapshot, a leadership transfer or an
 /// election.
@@ -127,6 +127,7 @@ impl Nemesis {
             SimFault::StalledLeader => self.stall_leader_apply(),
             SimFault::LeaderRemoval => self.remove_leader().await,
             SimFault::InterruptedRemoval => self.interrupt_removal(machine).await,
+            SimFault::RoleChange => self.change_role(machine).await,
             SimFault::HungDisk => self.hang_leader_disk(),
             SimFault::LargePacketLoss => self.drop_large_packets(),
             SimFault::InterruptedTransfer => self.interrupt_transfer(machine).await,
@@ -388,7 +389,8 @@ impl Nemesis {
     async fn can_lose_one_node(&self) -> bool {
         let is_any_corrupt = self.world.machines.iter().any(|machine| machine.has_any_corruption());
         // A process on a cloned data directory may temporarily be a member, and could send its database to other nodes.
-        !is_any_corrupt && !self.world.has_clone() && self.world.wait_for_full_membership().await
+        let is_any_retiring = self.world.machines.iter().any(|machine| machine.is_retiring());
+        !is_any_corrupt && !is_any_retiring && !self.world.has_clone() && self.world.wait_for_full_membership().await
     }
 
     /// Crashes a process, and corrupts pages of its database file before the next start. The node must either detect
@@ -720,6 +722,32 @@ impl Nemesis {
         };
         self.record_fault("disk loss", machine);
         running.process.crash_now(CrashKind::Wipe);
+    }
+
+    /// Gives a machine the other role while further faults are injected. The simulated operator later reverts that.
+    async fn change_role(&mut self, machine: MachineId) {
+        if !self.can_lose_one_node().await {
+            return;
+        }
+        self.record_fault("role change", machine);
+        self.world.machines[machine].set_retiring(true);
+        if let Some((leader, _)) = self.world.leader()
+            && self.rng.one_in(2)
+        {
+            self.crash_process(leader, CrashKind::PowerLoss, "power loss");
+        }
+        let kind = if self.world.plan.is_voter(machine) {
+            MemberKind::ReadReplica
+        } else {
+            MemberKind::Voter
+        };
+        let pause = self.rng.millis(0, 4000);
+        let world = self.world.clone();
+        tokio::spawn(async move {
+            roles::change_role(&world, &world.machines[machine], kind).await;
+            tokio::time::sleep(pause).await;
+            world.machines[machine].set_retiring(false);
+        });
     }
 
     /// Replaces the followers on `machines`; see [`Self::remove_and_wipe`].

@@ -92,6 +92,8 @@ pub enum SimFault {
     LeaderRemoval,
     /// The leader crashes while it removes a follower, and the follower sends a join request to the next leader.
     InterruptedRemoval,
+    /// A voter is demoted or a read replica is promoted, often while the leader crashes, and later gets its role back.
+    RoleChange,
     /// The leader's fsyncs do not return for long enough that it gives up leadership.
     HungDisk,
     /// The network drops the leader's large packets, as with a wrong MTU, for long enough that it gives up leadership.
@@ -177,6 +179,9 @@ const LEADER_REMOVAL_ONE_IN: u64 = 4;
 const STALLED_LEADER_ONE_IN: u64 = 24;
 /// In the seeds that enable it, about one fault in this many is a [`SimFault::InterruptedRemoval`].
 const INTERRUPTED_REMOVAL_ONE_IN: u64 = 8;
+
+/// In a run that changes roles, about one in this many faults is a promotion or a demotion.
+const ROLE_CHANGE_ONE_IN: u64 = 6;
 /// In the seeds that enable it, about one fault in this many is a [`SimFault::InterruptedTransfer`].
 const INTERRUPTED_TRANSFER_ONE_IN: u64 = 4;
 /// In the seeds that favor it, about one fault in this many is an additional [`SimFault::DiskLoss`]. The fault requires a
@@ -329,6 +334,10 @@ impl SimPlan {
             if idle_difference.is_some() {
                 // Most differences bring a crash of their own, so they can make up half of all faults.
                 faults.push((faults.iter().map(|(weight, _)| weight).sum(), SimFault::Difference));
+            } else if workload == SimWorkload::Mixed && !SeededRng::new(seed, "roles").one_in(3) {
+                // The checks of differences assume the planned roles.
+                let all: u64 = faults.iter().map(|(weight, _)| weight).sum();
+                faults.push((all / ROLE_CHANGE_ONE_IN + 1, SimFault::RoleChange));
             }
         }
         if let Some(fault) = mutation.and_then(fault_that_exposes) {
@@ -544,7 +553,7 @@ fn pick_old_copy_fault(
         (1, OldCopyFault::Staggered),
     ];
     match mutation {
-        Some(Mutation::NoFloorCheck) => Some(OldCopyFault::Witnessed),
+        Some(Mutation::NoFloorCheck | Mutation::UnstoredFloors) => Some(OldCopyFault::Witnessed),
         Some(Mutation::NoSnapshotCheck) => Some(OldCopyFault::Unwitnessed),
         Some(Mutation::KeepUnreachableLeader | Mutation::ElectBeforeIdentityCheck | Mutation::IgnoreJoinPosition) => {
             Some(OldCopyFault::Staggered)
@@ -688,6 +697,7 @@ fn fault_that_exposes(mutation: Mutation) -> Option<SimFault> {
         | Mutation::QuarantineOnStatementCorruption
         | Mutation::BackupWithoutConfirmation
         | Mutation::NoFloorCheck
+        | Mutation::UnstoredFloors
         | Mutation::NoSnapshotCheck
         | Mutation::KeepUnreachableLeader
         | Mutation::ElectBeforeIdentityCheck

@@ -44,7 +44,7 @@ pub async fn remove_member(world: &World, name: &str) -> bool {
 }
 
 /// Waits as a node does before it forwards a request, because a leader rejects requests right after its election.
-async fn wait_for_active_leader(world: &World) -> RunningNode {
+pub async fn wait_for_active_leader(world: &World) -> RunningNode {
     loop {
         if let Some((_, leader)) = world.leader()
             && leader.node.is_leader(Leadership::Active)

@@ -49,7 +49,7 @@ use crate::rng::SeededRng;
 use crate::trace::Trace;
 use crate::workload::{self, IdBase};
 use crate::write_budget::DiskWriteBudget;
-use crate::{archive, checker, clones, differences, sql};
+use crate::{archive, checker, clones, differences, removal, roles, sql};
 
 mod availability;
 mod inspect;
@@ -109,6 +109,8 @@ pub struct World {
     /// The limit on total bytes written.
     pub write_budget: Arc<DiskWriteBudget>,
     is_fault_phase: AtomicBool,
+    /// Whether the cluster has recovered from the fault phase.
+    is_healed: AtomicBool,
     /// Whether a node that starts now keeps only the newest idempotency key.
     pub evicts_keys: AtomicBool,
     /// The start of the fault phase, in virtual microseconds since the start of the run.
@@ -172,6 +174,7 @@ impl World {
             difference_monitor: DifferenceMonitor::default(),
             write_budget: Arc::default(),
             is_fault_phase: AtomicBool::new(false),
+            is_healed: AtomicBool::new(false),
             evicts_keys: AtomicBool::new(false),
             fault_phase_start_us: AtomicU64::new(0),
             schema_index: AtomicU64::new(0),
@@ -231,6 +234,8 @@ impl World {
                         differences::end_injection(self).await;
                         observer.abort();
                     }
+                    self.machines.iter().for_each(|machine| machine.set_retiring(false));
+                    self.is_healed.store(true, Ordering::Relaxed);
                     self.check_old_copies().await;
                 }
             }
@@ -668,7 +673,7 @@ pub fn make_filler_write() -> Statement {
     Statement::new("INSERT INTO bulk(data) VALUES(zeroblob(1))")
 }
 
-/// The simulated operator: adds every running node that is not a cluster member, keeps or gives up a result that no
+/// The simulated operator: adds every running node that is not a member, restores the planned roles, keeps or gives up a result that no
 /// node can copy, and restarts a node that has stopped applying an entry after repeated crashes.
 async fn run_operator(world: Arc<World>) {
     let mut result_operator = ResultOperator::default();
@@ -687,8 +692,24 @@ async fn run_operator(world: Arc<World>) {
         for machine in &world.machines {
             let Some(running) = machine.running() else { continue };
             let peer = running.node.peer().clone();
-            let is_leaving = world.is_fault_phase() && machine.is_retiring();
-            if is_leaving || members.iter().any(|member| member.peer.id == peer.id) {
+            let is_leaving =
+                machine.is_retiring() && (world.is_fault_phase() || world.is_healed.load(Ordering::Relaxed));
+            if is_leaving {
+                continue;
+            }
+            let kind = if world.plan.is_voter(machine.id) {
+                MemberKind::Voter
+            } else {
+                MemberKind::ReadReplica
+            };
+            let namesake = members.iter().find(|member| member.peer.name == peer.name);
+            match namesake.filter(|member| member.voter != world.plan.is_voter(machine.id)) {
+                Some(member) if member.peer.id == peer.id => _ = roles::change_role(&world, machine, kind).await,
+                // A join does not replace a member with the other role.
+                Some(_) => _ = removal::remove_member(&world, &peer.name).await,
+                None => {}
+            }
+            if members.iter().any(|member| member.peer.id == peer.id) {
                 continue;
             }
             // Copy the cluster secret to the node, as a join response would.
@@ -699,11 +720,6 @@ async fn run_operator(world: Arc<World>) {
                     .record_line("ops", format_args!("could not store the cluster secret: {error}"));
                 continue;
             }
-            let kind = if world.plan.is_voter(machine.id) {
-                MemberKind::Voter
-            } else {
-                MemberKind::ReadReplica
-            };
             let added = timeout(
                 Duration::from_secs(5),
                 leader.node.membership().add_member(peer.clone(), kind),

@@ -143,6 +143,11 @@ fn detects_a_quorum_that_includes_an_old_copy() {
 }
 
 #[test]
+fn detects_a_promoted_replica_that_votes_without_its_floors() {
+    assert_detected("unstored-floors", 1..30, &["although a voter had the evidence"]);
+}
+
+#[test]
 fn detects_a_snapshot_that_replaces_the_last_copy_of_a_write() {
     assert_detected("no-snapshot-check", 1..30, &["no node has the acknowledged rows"]);
 }

@@ -33,21 +33,21 @@ async fn step_down_validates_its_target() {
     let server = TestServer::start_leader().await;
     for (target, kind, body, status, text) in [
         ("/leader", "", "", OK, ""),
-        ("/leader?wait", "", "", 500, "stepdown: cannot find peer\n"),
-        ("/leader?wait", json, "null", 500, "stepdown: cannot find peer\n"),
+        ("/leader?wait", "", "", 500, r#"{"error":"cannot find peer"}"#),
+        ("/leader?wait", json, "null", 500, r#"{"error":"cannot find peer"}"#),
         (
             "/leader",
             json,
             "{\"id\":\"nobody\"}",
-            500,
-            "stepdown: node not found in cluster\n",
+            404,
+            r#"{"error":"node not found in cluster"}"#,
         ),
         (
             "/leader?wait",
             json,
             "{\"id\":\"here\"}",
             500,
-            "stepdown: cannot step down to the current Leader\n",
+            r#"{"error":"cannot step down to the current Leader"}"#,
         ),
     ] {
         let response = server.send(Method::POST, target, &[("content-type", kind)], body).await;
@@ -88,9 +88,17 @@ async fn endpoints_report_a_missing_leader() {
     let server = TestServer::without_leader().await;
     for (method, target, body, status) in [
         (Method::DELETE, "/remove", "{\"id\":\"x\"}", 503),
+        (Method::POST, "/promote", "{\"id\":\"x\"}", 503),
+        (Method::POST, "/demote", "{\"id\":\"x\"}", 503),
         (Method::GET, "/leader", "", 503),
         (Method::POST, "/leader?wait", "", 503),
-        (Method::POST, "/leader", "", OK),
+        (Method::POST, "/leader", "", 503),
+    ] {
+        let response = server.send(method, target, &[], body).await;
+        let text = r#"{"error":"leader not found"}"#;
+        assert_eq!((response.status, response.body.as_str()), (status, text), "{target}");
+    }
+    for (method, target, body, status) in [
         (Method::POST, "/quorlite/verify", "", 503),
         (Method::GET, "/db/backup", "", 503),
         (Method::GET, "/db/backup?redirect", "", 500),
@@ -98,7 +106,7 @@ async fn endpoints_report_a_missing_leader() {
         (Method::POST, "/db/load?redirect", "SELECT 1", 500),
     ] {
         let response = server.send(method, target, &[], body).await;
-        let text = if status == OK { "" } else { "leader not found\n" };
+        let text = "leader not found\n";
         assert_eq!((response.status, response.body.as_str()), (status, text), "{target}");
     }
     assert_eq!(server.get("/readyz").await.body, "[+]node ok\n[+]leader does not exist");
@@ -112,9 +120,15 @@ async fn endpoints_report_that_the_store_is_not_open() {
         (Method::GET, "/readyz?noleader", "", OK, "[+]node ok"),
         (Method::GET, "/readyz", "", 503, "[+]node ok\n[+]leader does not exist"),
         (Method::GET, "/nodes", "", 503, "store nodes: store not open\n"),
-        (Method::GET, "/leader", "", 503, "leader not found\n"),
-        (Method::POST, "/leader", "", 503, "stepdown: store not open\n"),
-        (Method::DELETE, "/remove", "{\"id\":\"x\"}", 503, "store not open\n"),
+        (Method::GET, "/leader", "", 503, r#"{"error":"leader not found"}"#),
+        (Method::POST, "/leader", "", 503, r#"{"error":"store not open"}"#),
+        (
+            Method::DELETE,
+            "/remove",
+            "{\"id\":\"x\"}",
+            503,
+            r#"{"error":"store not open"}"#,
+        ),
         (Method::GET, "/db/backup", "", 503, "store not open\n"),
         (Method::POST, "/db/load", "SELECT 1", 503, "store not open\n"),
         (Method::POST, "/snapshot", "", 503, "store not open\n"),

@@ -43,7 +43,7 @@ struct LeaderTimer<'a> {
     /// When this node became the leader, or when its process resumed after a pause. Silence before that does not count.
     listening_since: Instant,
     ticked_at: Instant,
-    /// Set once this node is no longer a member.
+    /// Set once this node is no longer a voter.
     departure: Option<Departure>,
 }
 
@@ -130,12 +130,12 @@ impl LeaderTimer<'_> {
         if self.transfers.is_stalled(self.term, metrics) {
             return Some(StepDownReason::TransferStalled);
         }
-        let is_removed =
-            membership::is_removed(metrics) && metrics.membership_config == metrics.committed_membership_config;
+        let is_removed = !membership::is_listed_as_voter(metrics)
+            && metrics.membership_config == metrics.committed_membership_config;
         (is_removed && self.advance_departure()).then_some(StepDownReason::Removed)
     }
 
-    /// Makes a removed leader hand over, and returns whether it is time to step down. It receives no vote request, so it
+    /// Makes a removed or demoted leader hand over, and returns whether it is time to step down. It receives no vote request, so it
     /// steps down automatically, after the followers have had time to learn that the removal is committed.
     fn advance_departure(&mut self) -> bool {
         match &self.departure {
@@ -217,6 +217,6 @@ fn log_step_down(reason: StepDownReason, term: u64) {
             term,
             "stepping down because the leadership transfer makes no progress; the other voters will hold an election"
         ),
-        StepDownReason::Removed => info!(term, "stepping down because this node was removed from the cluster"),
+        StepDownReason::Removed => info!(term, "stepping down because this node is no longer a voter"),
     }
 }

@@ -58,7 +58,9 @@ pub(crate) enum TransferReason {
     Shutdown,
     /// An operator has requested the removal of the leader, which its successor carries out.
     Removal,
-    /// The leader was elected while it was being removed, and has committed its own removal.
+    /// Like `Removal`, but the leader becomes a read replica.
+    Demotion,
+    /// The leader was elected while it was being removed or demoted, and has committed that change.
     Removed,
     /// An operator has requested a resync of the leader.
     Resync,
@@ -79,17 +81,20 @@ impl TransferReason {
     pub(crate) fn kind(self) -> TransferKind {
         match self {
             // The successor must not hand back by priority before it has carried out a removal.
-            Self::Manual | Self::Removal => TransferKind::Manual,
+            Self::Manual | Self::Removal | Self::Demotion => TransferKind::Manual,
             Self::Shutdown | Self::Removed | Self::Resync | Self::Problem(_) => TransferKind::Necessary,
             Self::Priority { .. } => TransferKind::Optional,
         }
     }
 
-    /// Returns whether the leader hands over so that it can be removed or resynced.
+    /// Returns whether the leader hands over so that it can be removed, demoted or resynced.
     pub(crate) fn gives_up_database(self) -> bool {
         matches!(
             self,
-            Self::Removal | Self::Resync | Self::Problem(Problem::Database(Defect::FailedVerification))
+            Self::Removal
+                | Self::Demotion
+                | Self::Resync
+                | Self::Problem(Problem::Database(Defect::FailedVerification))
         )
     }
 
@@ -97,7 +102,9 @@ impl TransferReason {
         match self {
             Self::Manual | Self::Shutdown | Self::Removed => HandoverCause::Leaving,
             Self::Problem(Problem::Database(defect)) => HandoverCause::Defect(defect),
-            Self::Removal | Self::Resync | Self::Problem(_) | Self::Priority { .. } => HandoverCause::Preference,
+            Self::Removal | Self::Demotion | Self::Resync | Self::Problem(_) | Self::Priority { .. } => {
+                HandoverCause::Preference
+            }
         }
     }
 
@@ -107,7 +114,8 @@ impl TransferReason {
             Self::Manual => "an operator requested it",
             Self::Shutdown => "this node is shutting down",
             Self::Removal => "an operator requested the removal of this node",
-            Self::Removed => "this node was removed from the cluster",
+            Self::Demotion => "an operator requested the demotion of this node",
+            Self::Removed => "this node is no longer a voter",
             Self::Resync => "an operator requested a resync of this node",
             Self::Problem(Problem::Database(defect)) => match defect {
                 Defect::Quarantined => "this node is in quarantine",
@@ -181,9 +189,10 @@ fn is_eligible(reason: TransferReason, leader: &Condition, candidate: &Candidate
         TransferReason::Problem(Problem::Database(Defect::CorruptPage | Defect::Unconfirmed)) => {
             is_ready && fitness.reaches_quorum
         }
-        TransferReason::Removal | TransferReason::Resync | TransferReason::Problem(Problem::Database(_)) => {
-            candidate.is_reachable
-        }
+        TransferReason::Removal
+        | TransferReason::Demotion
+        | TransferReason::Resync
+        | TransferReason::Problem(Problem::Database(_)) => candidate.is_reachable,
         TransferReason::Problem(Problem::Unreachable) => is_ready && fitness.reaches_quorum,
         TransferReason::Problem(Problem::DiskFull) => is_ready && fitness.has_disk_headroom,
         TransferReason::Problem(Problem::DiskStalled | Problem::ApplyPaused | Problem::ReplicationStalled) => is_ready,

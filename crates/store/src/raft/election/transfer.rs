@@ -256,12 +256,12 @@ impl LeadershipTransfers {
         ended.is_some_and(|ended| self.node.last_leader_contact().term <= ended.term)
     }
 
-    /// Lets priorities apply again if the leader that gave way in a manual transfer is no longer a member. Must be called
+    /// Lets priorities apply again if the leader that gave way in a manual transfer is no longer a voter. Must be called
     /// after each membership change, because that node can join again with the same identity.
     pub(in crate::raft) fn forget_removed_leader(&self) {
         let membership = self.node.membership();
         let mut ended = self.manually_ended.lock();
-        ended.take_if(|ended| !membership.contains(ended.node));
+        ended.take_if(|ended| !membership.is_voter(ended.node));
     }
 
     /// Returns whether this node has started to transfer leadership in a term after `term`.

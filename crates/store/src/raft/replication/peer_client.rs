@@ -30,6 +30,7 @@ pub(crate) struct RaftPeerClient {
     pub(in crate::raft) dialer: PeerDialer,
     pub(in crate::raft) link: Arc<PeerLink>,
     pub(in crate::raft) channel: Channel,
+    /// openraft replaces a peer's clients when its record changes, e.g. in a promotion.
     pub(in crate::raft) is_read_replica: bool,
     pub(in crate::raft) sender: Arc<DatabaseSender>,
     pub(in crate::raft) evidence: Arc<Evidence>,

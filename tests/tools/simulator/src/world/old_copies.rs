@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use protocol::request::{Statement, Value};
-use store::member::RecoveryMember;
+use store::member::{MemberKind, RecoveryMember};
 use tokio::time::{sleep, timeout};
 
 use super::{MACHINE_COUNT, POLL_INTERVAL_MS, RECOVERY_TIMEOUT, World};
@@ -26,7 +26,7 @@ use crate::network::MachineId;
 use crate::plan::OldCopyFault;
 use crate::process::CrashKind;
 use crate::rng::SeededRng;
-use crate::sql;
+use crate::{roles, sql};
 
 mod leader_faults;
 
@@ -114,8 +114,17 @@ impl OldCopyRun<'_> {
         let [restored, witness, holder] = self.shuffle_machines().map(|id| &world.machines[id]);
         let copy = take_copy(restored)?;
         self.maybe_restart_leader().await;
+        // A witness that has only just been promoted must have stored its evidence too.
+        let is_promoted = self.rng.one_in(2);
+        if is_promoted {
+            self.assign_role(witness, MemberKind::ReadReplica).await?;
+        }
         self.write_everywhere().await?;
         sleep(EVIDENCE_DELAY).await;
+        if is_promoted {
+            self.write_everywhere().await?;
+            self.assign_role(witness, MemberKind::Voter).await?;
+        }
         witness.power_off(self.pick_crash());
         self.write_rows().await?;
         holder.power_off(self.pick_crash());
@@ -128,6 +137,17 @@ impl OldCopyRun<'_> {
         holder.power_on();
         self.write_everywhere().await?;
         self.check_every_node()
+    }
+
+    /// Changes the role of `machine`, and keeps the simulated operator from reverting that.
+    async fn assign_role(&self, machine: &Machine, kind: MemberKind) -> Result<(), String> {
+        machine.set_retiring(kind == MemberKind::ReadReplica);
+        let assign = async {
+            while !roles::change_role(self.world, machine, kind).await {
+                sleep(Duration::from_millis(POLL_INTERVAL_MS)).await;
+            }
+        };
+        within("change a role", assign).await
     }
 
     async fn restore_all_but_one(&mut self) -> Result<(), String> {
