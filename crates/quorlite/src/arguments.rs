@@ -309,10 +309,6 @@ impl CredentialArguments {
             return parse_token(&read_secret("--token-file", path)?).map(Some);
         }
         let login = match (&self.user, env_var("QUORLITE_USER"), env_var("QUORLITE_TOKEN")) {
-            (Some(user), ..) if user.matches(':').count() > 1 => {
-                let hint = "use --password-file for a password that contains a colon";
-                return Err(format!("--user: expected NAME:PASSWORD with one colon; {hint}"));
-            }
             (Some(user), ..) => user.clone(),
             (None, Some(_), Some(_)) => return Err("set either QUORLITE_USER or QUORLITE_TOKEN, not both".to_owned()),
             (None, Some(user), None) => user,

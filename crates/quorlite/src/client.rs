@@ -29,6 +29,7 @@ use client::{
     AdaptiveTimeout, AdmissionError, ClientSettings, ConnectionTimeouts, MEMBERS_PATH, NodePool, Scheme,
     add_connection_hint, is_from_node, is_gateway_error, is_tls_error, parse_members,
 };
+use http_body_util::BodyExt as _;
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue, LOCATION};
 use serde::de::DeserializeOwned;
 use tokio::runtime::Runtime;
@@ -482,7 +483,7 @@ pub fn has_outcome_in_body(status: StatusCode, headers: &HeaderMap) -> bool {
 /// has been received closes the connection.
 pub struct StreamedResponse<'c> {
     client: &'c ApiClient,
-    response: reqwest::Response,
+    response: hyper::Response<reqwest::Body>,
     timeout: Option<Duration>,
     chunk: Bytes,
 }
@@ -492,7 +493,7 @@ impl<'c> StreamedResponse<'c> {
     fn new(client: &'c ApiClient, response: reqwest::Response, timeout: Option<Duration>) -> StreamedResponse<'c> {
         StreamedResponse {
             client,
-            response,
+            response: response.into(),
             timeout,
             chunk: Bytes::new(),
         }
@@ -564,11 +565,17 @@ impl<'c> StreamedResponse<'c> {
 impl Read for StreamedResponse<'_> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
         while self.chunk.is_empty() {
-            let next = async { Ok(self.response.chunk().await?) };
-            match self.client.block_on(self.timeout, next).map_err(io::Error::other)? {
-                Some(chunk) => self.chunk = chunk,
-                None => return Ok(0),
+            let next = async { Ok(self.response.body_mut().frame().await.transpose()?) };
+            let Some(frame) = self.client.block_on(self.timeout, next).map_err(io::Error::other)? else {
+                return Ok(0);
+            };
+            // rqlite ends a failed backup normally, and reports the failure only in this trailer.
+            let failure = frame.trailers_ref().and_then(|trailers| trailers.get("x-stream-error"));
+            if let Some(message) = failure.filter(|message| !message.is_empty()) {
+                let message = String::from_utf8_lossy(message.as_bytes()).into_owned();
+                return Err(io::Error::other(ClientError::IncompleteBackup(message)));
             }
+            self.chunk = frame.into_data().unwrap_or_default();
         }
         let count = out.len().min(self.chunk.len());
         self.chunk.copy_to_slice(&mut out[..count]);

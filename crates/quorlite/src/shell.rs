@@ -24,6 +24,7 @@ mod transaction;
 mod transaction_route;
 mod transaction_state;
 mod transfer;
+mod web;
 
 use std::io::{self, IsTerminal as _, Write};
 use std::process::ExitCode;

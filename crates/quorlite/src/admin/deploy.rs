@@ -1,7 +1,7 @@
 //! `quorlite deploy`, which makes the hosts match a directory from `quorlited setup`.
 //!
 //! ```text
-//!  inspect all hosts ─► copy users and certificates ─► start empty nodes ─► update and restart the members
+//!  inspect all hosts ─► copy users and certificates ─► start empty nodes ─► update and restart the members ─► change roles
 //!                       (in parallel, SSH only)        (in parallel)        (one at a time, only while healthy)
 //! ```
 //!
@@ -39,8 +39,8 @@ use crate::admin::deploy::diagnosis::{USERS_RELOAD_INTERVAL, wait_for_login, wat
 use crate::admin::deploy::directory::{LocalFile, SetupDirectory};
 use crate::admin::deploy::remote::{HostFacts, NodeState, RemoteHost};
 use crate::admin::deploy::sqlite_upgrade::{RunningNode, UpgradePlan, UpgradeRecord, UpgradeState, are_writes_paused};
-use crate::admin::deploy::target::Target;
-use crate::admin::node::wait_until_ready;
+use crate::admin::deploy::target::{Target, report_progress};
+use crate::admin::node::{RoleChange, change_role, wait_until_ready};
 use crate::admin::restart::{ResultCheck, RollingRestart, next_to_restart, warn_about_downtime};
 use crate::arguments::{UsageError, parse_duration};
 use crate::client::{ApiClient, Member, OutgoingRequest};
@@ -60,7 +60,7 @@ const CONNECTIONS_MAX: usize = 16;
 /// Make the hosts match a directory from `quorlited setup`.
 #[derive(clap::Args)]
 #[command(
-    after_help = "Copies users and certificates, starts empty nodes, and then updates and restarts the other nodes one at a time.
+    after_help = "Copies users and certificates, starts empty nodes, updates and restarts the other nodes one at a time, and changes roles.
 It needs SSH, passwordless sudo and the HTTP port of each Debian or Ubuntu host. It never touches a data directory, and is
 safe to repeat. If the version of SQLite changes, it pauses writes during the restarts, and then takes a backup.
 
@@ -157,6 +157,7 @@ pub fn run_deploy_command(arguments: &DeployArguments) -> Result<ExitCode> {
     }
     let had_pending_step = deployment.has_pending_step();
     let result = deployment.apply(arguments).and_then(|()| deployment.finish_upgrade());
+    let result = result.and_then(|()| deployment.change_roles());
     let is_upgrade = had_pending_step || deployment.upgrade.changes_sqlite();
     let pause_warning = is_upgrade.then(|| deployment.describe_pause()).flatten();
     let report = deployment.print_problems();
@@ -444,7 +445,45 @@ impl<'d> Deployment<'d> {
         arguments.confirm(&risks, "nothing was changed")
     }
 
+    /// Lists the running members whose role differs from the directory. Promotions come first, so that the cluster does not
+    /// shrink while two hosts trade their roles.
+    fn list_role_changes(&self) -> Vec<(RoleChange, &'d str)> {
+        // A cluster that does not respond is reported at the end.
+        let members = self
+            .connect()
+            .and_then(|client| Ok(client.fetch_members()?))
+            .unwrap_or_default();
+        let mut changes = Vec::new();
+        for target in self
+            .targets
+            .iter()
+            .filter(|target| target.failure.is_none() && target.facts.state == NodeState::Running)
+        {
+            let member = members.iter().find(|member| member.id == target.host.name);
+            match member.map(|member| member.voter || member.catching_up) {
+                Some(false) if target.host.is_voter => changes.push((RoleChange::Promote, target.remote.name)),
+                Some(true) if !target.host.is_voter => changes.push((RoleChange::Demote, target.remote.name)),
+                Some(_) | None => {}
+            }
+        }
+        changes.sort();
+        changes
+    }
+
+    /// Runs after the restarts, because a replica needs the voters' backup settings before it can be promoted.
+    fn change_roles(&self) -> Result<()> {
+        for (change, name) in self.list_role_changes() {
+            let changed = change_role(&self.connect()?, name, change);
+            report_progress(
+                name,
+                &changed.with_context(|| format!("could not {} {name}", change.verb()))?,
+            );
+        }
+        Ok(())
+    }
+
     fn print_plan(&self) {
+        let role_changes = self.list_role_changes();
         for target in self.targets.iter().filter(|target| target.failure.is_none()) {
             let mut work = target.list_pending_work();
             match target.facts.state {
@@ -456,6 +495,8 @@ impl<'d> Deployment<'d> {
                 NodeState::Stopped | NodeState::Failed => work.push("leave the node stopped".to_owned()),
                 NodeState::Starting | NodeState::Running => {}
             }
+            let own_changes = role_changes.iter().filter(|(_, name)| *name == target.remote.name);
+            work.extend(own_changes.map(|(change, _)| format!("{} the node", change.verb())));
             if work.is_empty() {
                 target.report("current");
             } else {
@@ -466,6 +507,7 @@ impl<'d> Deployment<'d> {
 
     fn apply(&mut self, arguments: &DeployArguments) -> Result<()> {
         self.run_step(|_| true, Target::copy_credentials);
+        self.run_step(|state| state == NodeState::Running, Target::copy_join_list);
         let timeout = self.timeout;
         self.run_step(
             |state| state == NodeState::Running,

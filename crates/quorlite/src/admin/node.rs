@@ -1,4 +1,4 @@
-//! `quorlite node`, which removes, resyncs or waits for one node, or transfers leadership.
+//! `quorlite node`, which removes, promotes, demotes, resyncs or waits for one node, or transfers leadership.
 
 use std::io;
 use std::process::ExitCode;
@@ -24,7 +24,7 @@ const RESYNC_STALL_TIMEOUT: Duration = Duration::from_secs(300);
 /// The response to a transfer whose target is the leader. The text is rqlite's, and has no error code.
 const ALREADY_LEADER_MESSAGE: &str = "cannot step down to the current Leader";
 
-/// Remove, resync or wait for a node, or transfer leadership.
+/// Remove, promote, demote, resync or wait for a node, or transfer leadership.
 #[derive(clap::Args)]
 #[command(after_help = "quorlite status lists the node IDs.
 Exit status: 0 on success, 1 on failure, 2 for invalid arguments.")]
@@ -48,6 +48,24 @@ other voters cannot keep up with the writes."
         /// Remove the node even if the remaining reachable voters would not form a quorum.
         #[arg(long)]
         force: bool,
+        #[command(flatten)]
+        common: CommonArguments,
+    },
+    /// Make a read replica a voter, once it has caught up.
+    #[command(after_help = "The replica must be reachable, and needs the voters' -auto-backup and -cdc-config.")]
+    Promote {
+        /// The node's ID.
+        id: String,
+        #[command(flatten)]
+        common: CommonArguments,
+    },
+    /// Make a voter a read replica.
+    #[command(
+        after_help = "The command has the same checks as `quorlite node remove`. A leader first transfers leadership."
+    )]
+    Demote {
+        /// The node's ID.
+        id: String,
         #[command(flatten)]
         common: CommonArguments,
     },
@@ -101,6 +119,18 @@ pub fn run_node_command(arguments: &NodeArguments) -> anyhow::Result<ExitCode> {
                 RemovalOutcome::NotMember(message) => bail!(message),
             }
         }),
+        NodeCommand::Promote { id, common } => common.run(|client| {
+            Ok(Report::new(
+                json!({"promoted": id}),
+                change_role(client, id, RoleChange::Promote)?,
+            ))
+        }),
+        NodeCommand::Demote { id, common } => common.run(|client| {
+            Ok(Report::new(
+                json!({"demoted": id}),
+                change_role(client, id, RoleChange::Demote)?,
+            ))
+        }),
         NodeCommand::TransferLeadership { id, common } => common.run(|client| ensure_leadership(client, id.as_deref())),
         NodeCommand::Resync { id, common } => common.run(|client| resync_node(client, id)),
         NodeCommand::Wait { id, timeout, common } => {
@@ -142,6 +172,36 @@ pub fn remove_node(client: &ApiClient, id: &str, policy: RemovalPolicy) -> Resul
         )),
         notice => RemovalOutcome::NotMember(notice.to_owned()),
     })
+}
+
+/// A change between the roles of a voter and a read replica. Promotions sort first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RoleChange {
+    Promote,
+    Demote,
+}
+
+impl RoleChange {
+    /// Returns the verb, which is also the path of the endpoint.
+    pub fn verb(self) -> &'static str {
+        match self {
+            Self::Promote => "promote",
+            Self::Demote => "demote",
+        }
+    }
+}
+
+/// Changes the role of the node `id`, and returns a message for the user.
+pub fn change_role(client: &ApiClient, id: &str, change: RoleChange) -> Result<String, ClientError> {
+    let (activity, role) = match change {
+        RoleChange::Promote => ("promoting", "voter"),
+        RoleChange::Demote => ("demoting", "read replica"),
+    };
+    // The leader waits for the node or for its successor, for as long as that makes progress.
+    let request = OutgoingRequest::post(change.verb(), Upload::json(json!({ "id": id }).to_string()));
+    let request = request.with_timeout(RequestTimeout::None);
+    StatusLine::show_during(&format!("{activity} {id}"), || client.fetch(&request))?;
+    Ok(format!("{id} is a {role}."))
 }
 
 /// Transfers leadership to the node `id` or to any other voter, and returns a message for the user.

@@ -189,6 +189,7 @@ fn secrets_come_from_a_flag_a_file_or_the_environment() {
         ("", "USER=bob:y:z", login("bob", "y:z")),
         ("--password-file FILE", "USER=bob", login("bob", "a:b ")),
         ("-u ada:", "", login("ada", "")),
+        ("-u ada:b:c", "", login("ada", "b:c")),
         ("", "PASSWORD=y", None),
         ("", "TOKEN=t", token("t")),
         ("--token-file FILE", "USER=bob TOKEN=t", token("a:b")),
@@ -205,7 +206,6 @@ fn secrets_come_from_a_flag_a_file_or_the_environment() {
 fn rejects_a_missing_or_duplicate_secret() {
     for (line, environment, reason) in [
         ("-u ada", "", "no password for user"),
-        ("-u a:b:c", "", "with one colon"),
         ("-u ada:x --password-file file", "", "given twice"),
         ("--password-file file", "", "requires --user NAME"),
         (

@@ -96,7 +96,10 @@ pub enum ClientError {
 impl ClientError {
     /// Returns the error for a response whose status is not 200.
     pub fn from_response(status: StatusCode, body: &[u8]) -> ClientError {
-        let body = String::from_utf8_lossy(body).trim().to_owned();
+        // The endpoints for the membership report a failure as JSON, and the others as text.
+        let json: serde_json::Value = serde_json::from_slice(body).unwrap_or_default();
+        let text = String::from_utf8_lossy(body);
+        let body = json["error"].as_str().unwrap_or(text.trim()).to_owned();
         match status {
             StatusCode::UNAUTHORIZED => ClientError::Unauthorized(body),
             StatusCode::BAD_REQUEST => ClientError::Status {

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::admin::node::{self, RemovalOutcome, RemovalPolicy};
+use crate::admin::node::{self, RemovalOutcome, RemovalPolicy, RoleChange};
 use crate::admin::status::select_key;
 use crate::arguments::parse_duration;
 use crate::client::files::check_is_not_pg_dump_directory;
@@ -28,7 +28,7 @@ use crate::shell::query::{query_plan, query_rows_at_level};
 use crate::shell::script::{self, LineReader};
 use crate::shell::session::{CONSISTENCY_LEVELS, InputSource, Session, print_and_flush};
 use crate::shell::statement::{self, StatementBatch};
-use crate::shell::{activity, doctor, import, sqlite3_commands, transaction, transfer};
+use crate::shell::{activity, doctor, import, sqlite3_commands, transaction, transfer, web};
 use crate::syntax;
 
 /// A dot command.
@@ -55,6 +55,7 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".changes", arguments: "[on|off]", help: "Show the last insert ID after writes", run: configure_changes },
     DotCommand { name: ".consistency", arguments: "[none|weak|linearizable|strong]", help: "Show or set the read consistency level", run: configure_consistency },
     DotCommand { name: ".dbconfig", arguments: "[OPTION [on|off]]", help: "Show or set a connection option of SQLite", run: sqlite3_commands::configure_connection },
+    DotCommand { name: ".demote", arguments: "NODEID", help: "Make a voter a read replica", run: |session, id| change_role(session, id, RoleChange::Demote) },
     DotCommand { name: ".doctor", arguments: "", help: "Check the health of every node and suggest fixes", run: doctor::check_cluster_health },
     DotCommand { name: ".dump", arguments: "[FILE [TABLE,…]]", help: "Show the database as SQL, or write it, or some tables, to FILE", run: transfer::dump_database },
     DotCommand { name: ".edit", arguments: "", help: "Edit the last statement in $EDITOR", run: edit_last_statement },
@@ -77,6 +78,7 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".output", arguments: "[FILE]", help: "Send results to FILE, or back to stdout", run: configure_output },
     DotCommand { name: ".plan", arguments: "[QUERY]", help: "Show the query plan for QUERY, an ID from .statements, or the last query", run: show_query_plan },
     DotCommand { name: ".print", arguments: "[TEXT]", help: "Write TEXT to the output", run: sqlite3_commands::print_text },
+    DotCommand { name: ".promote", arguments: "NODEID", help: "Make a read replica a voter", run: |session, id| change_role(session, id, RoleChange::Promote) },
     DotCommand { name: ".queries", arguments: "", help: "Show the statements that are running or waiting on any node", run: activity::show_queries },
     DotCommand { name: ".quit", arguments: "", help: "Exit the shell", run: exit_shell },
     DotCommand { name: ".read", arguments: "FILE", help: "Run the SQL in FILE", run: run_script_file },
@@ -96,6 +98,7 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".timeout", arguments: "[DURATION]", help: "Show or set the execution time limit, e.g. 10m; 0 selects the default", run: configure_timeout },
     DotCommand { name: ".timer", arguments: "[on|off]", help: "Show how long statements take", run: configure_timer },
     DotCommand { name: ".watch", arguments: "[SECONDS]", help: "Rerun the last query whenever its result changes, or every SECONDS seconds; press Ctrl-C to stop", run: watch_query },
+    DotCommand { name: ".web", arguments: "", help: "Open the web console in a browser", run: web::open_console },
 ];
 
 /// Commands that affect only the output. In a script's transaction, they run after the preceding statements have been
@@ -349,12 +352,17 @@ fn print_confirmation(session: &Session, text: &str) -> Result<(), ClientError> 
 }
 
 fn remove_node(session: &mut Session, argument: &str) -> Result<(), ClientError> {
-    let id = require_argument(argument, "the node ID of the node to remove")?;
+    let id = require_argument(argument, "the ID of the node to remove")?;
     match node::remove_node(&session.client, id, RemovalPolicy::PreserveQuorum)? {
         RemovalOutcome::Removed(message) => print_confirmation(session, &message),
         // As in rqlite's shell, this is not an error.
         RemovalOutcome::NotMember(message) => session.print(&message),
     }
+}
+
+fn change_role(session: &mut Session, argument: &str, change: RoleChange) -> Result<(), ClientError> {
+    let id = require_argument(argument, &format!("the ID of the node to {}", change.verb()))?;
+    print_confirmation(session, &node::change_role(&session.client, id, change)?)
 }
 
 fn write_sysdump(session: &mut Session, argument: &str) -> Result<(), ClientError> {

@@ -316,6 +316,36 @@ fn start_truncating_proxy(port: u16) -> u16 {
 }
 
 #[test]
+fn download_fails_if_rqlite_reports_an_error_in_a_trailer() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port().to_string();
+    std::thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            BufReader::new(&client)
+                .lines()
+                .map_while(Result::ok)
+                .find(String::is_empty);
+            let head =
+                "HTTP/1.1 200 OK\r\nConnection: close\r\nX-Rqlite-Version: v10.11.3\r\nTransfer-Encoding: chunked";
+            let body = "8\r\nCOMMIT;\n\r\n0\r\nX-Stream-Error: disk I/O error";
+            let _ = write!(client, "{head}\r\nTrailer: X-Stream-Error\r\n\r\n{body}\r\n\r\n");
+        }
+    });
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("dump.sql");
+    let mut shell = std::process::Command::new(env!("CARGO_BIN_EXE_quorlite"));
+    let output = shell
+        .args(["-p", &port, "-e", &format!(".dump {}", file.display())])
+        .output()
+        .unwrap();
+    assert!(
+        String::from_utf8_lossy(&output.stderr).contains("incomplete: disk I/O error"),
+        "{output:?}"
+    );
+    assert!(!output.status.success() && !file.exists());
+}
+
+#[test]
 fn truncated_download_preserves_the_existing_file() {
     let node = Node::start();
     node.execute("CREATE TABLE pet(nick TEXT)");

@@ -19,6 +19,7 @@ mod proxy;
 #[allow(dead_code, reason = "each test program uses only some of the helpers")]
 #[path = "../support/proxy_process.rs"]
 mod proxy_process;
+mod roles;
 mod rqbench;
 mod scripts;
 mod terminal;

@@ -375,10 +375,9 @@ fn compare_old_settings(
     let old_settings = String::from_utf8_lossy(&old_settings);
     definition.check_name_is_unchanged(&old_settings)?;
     if Role::from_service_settings(&old_settings) != definition.role_of(host) {
-        let name = host.name();
         summary.add_note(format!(
-            "the role of {name} has changed; if `quorlite status` shows the old role, run \
-             `quorlite node remove {name}`, deploy the files, and restart that node"
+            "the role of {} has changed; `quorlite deploy` applies that, or else restart the node with its new files, and \
+             run `quorlite node promote` or `demote`", host.name()
         ));
     }
     Ok(())

@@ -53,6 +53,8 @@ pub struct HostFacts {
     pub started_at_ms: Option<u64>,
     /// `None` if the program or the cluster's unit is not installed.
     pub program_changed_at_ms: Option<u64>,
+    /// The change time of the last `cluster.conf` that did not make a restart necessary.
+    pub join_list_copied_at_ms: Option<u64>,
     /// The checksum of the installed package, if `deploy` has installed it.
     pub package: Option<String>,
     /// The SQLite version with which the node starts next. `None` if the program is missing or does not run.
@@ -101,6 +103,7 @@ impl HostFacts {
             state,
             started_at_ms: None,
             program_changed_at_ms: None,
+            join_list_copied_at_ms: None,
             package: None,
             installed_sqlite_version: None,
             package_sqlite_version: None,
@@ -116,6 +119,7 @@ impl HostFacts {
             match Vec::from_iter(line.splitn(4, ' '))[..] {
                 ["started", time] => facts.started_at_ms = Some(time.parse()?),
                 ["program", time] => facts.program_changed_at_ms = Some(time.parse()?),
+                ["join-list", time] => facts.join_list_copied_at_ms = Some(time.parse()?),
                 ["package", checksum] => facts.package = Some(checksum.to_owned()),
                 ["installed-sqlite", version] => facts.installed_sqlite_version = Some(version.to_owned()),
                 ["package-sqlite", version] => facts.package_sqlite_version = Some(version.to_owned()),
@@ -221,6 +225,11 @@ impl RemoteHost<'_> {
     pub fn restore_previous_files(self, facts: &HostFacts) -> Result<HostFacts> {
         let revision = facts.checksum_of(REVISION_FILE).unwrap_or_default();
         self.run(&format!("restore_previous_files {}", quote(revision)))
+    }
+
+    /// Sets [`HostFacts::join_list_copied_at_ms`].
+    pub fn record_join_list_copy(self) -> Result<HostFacts> {
+        self.run("record_join_list_copy")
     }
 
     /// Deletes the files that [`Self::change_files`] has saved.

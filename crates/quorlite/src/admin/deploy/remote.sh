@@ -10,6 +10,7 @@ package_record=/var/cache/quorlite-package
 private=/etc/quorlite-deploy/$unit
 backup_record=$private/backup-checked
 upgrade_record=$private/sqlite-upgrade
+join_list_record=$private/join-list-copied
 staged=$private/staged
 previous=$private/previous
 package_sqlite=
@@ -83,6 +84,7 @@ inspect() {
   esac
   if [ -e "$settings" ]; then
     if [ -s "$backup_record" ]; then echo "fact checked $(cat "$backup_record")"; fi
+    if [ -s "$join_list_record" ]; then echo "fact join-list $(cat "$join_list_record")"; fi
     if has_previous_files; then echo "fact previous"; fi
     if [ -s "$upgrade_record" ]; then echo "fact pending $(cat "$upgrade_record")"; fi
   fi
@@ -213,6 +215,8 @@ commit_files() {
   rmdir "$staged"
   sync .
 }
+
+record_join_list_copy() { changed_at_ms "$settings/cluster.conf" >"$join_list_record"; }
 
 # save_previous_files NAME...: keeps the current state of these files, until the new settings pass their test or are
 # used.

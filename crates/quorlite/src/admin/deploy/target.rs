@@ -280,10 +280,29 @@ impl<'d> Target<'d> {
     pub fn needs_restart(&self) -> bool {
         let is_setting = |name: &str| !CREDENTIAL_FILES.contains(&name);
         let names = self.host.files.keys().filter(|name| is_setting(name));
-        let change_times = names.filter_map(|name| Some(self.facts.files.get(name)?.changed_at_ms));
+        let change_times = names.filter_map(|name| {
+            let changed_at_ms = self.facts.files.get(name)?.changed_at_ms;
+            (name != SERVICE_SETTINGS_FILE || self.facts.join_list_copied_at_ms != Some(changed_at_ms))
+                .then_some(changed_at_ms)
+        });
+        let needs_reload =
+            |name: &str| is_setting(name) && (name != SERVICE_SETTINGS_FILE || !self.changes_only_join_list());
         change_times.chain(self.facts.program_changed_at_ms).max() > self.facts.started_at_ms
             || self.find_missing_package().is_some()
-            || self.list_changes().iter().any(|change| is_setting(change.name))
+            || self.list_changes().iter().any(|change| needs_reload(change.name))
+    }
+
+    /// Returns whether the new `cluster.conf` differs only in the list of voters, which a node uses only to start.
+    fn changes_only_join_list(&self) -> bool {
+        let parse = |content| {
+            let mut settings = NodeSettings::parse([content, b""]).ok()?;
+            settings
+                .flags
+                .retain(|name, _| name != "-join" && name != "-bootstrap-expect");
+            Some((settings.flags, settings.variables))
+        };
+        let old = parse(self.old_content(SERVICE_SETTINGS_FILE));
+        old.is_some() && old == parse(self.new_content(SERVICE_SETTINGS_FILE))
     }
 
     /// Describes what is left to install and restart, e.g. `["copy users.json"]`.
@@ -362,6 +381,17 @@ impl<'d> Target<'d> {
         let mut changes = self.list_changes();
         changes.retain(|change| CREDENTIAL_FILES.contains(&change.name));
         self.apply_changes(&changes, &[])
+    }
+
+    /// Copies a new list of voters to a node that needs no restart, and records that it still needs none.
+    pub fn copy_join_list(&mut self) -> Result<()> {
+        let mut changes = self.list_changes();
+        changes.retain(|change| change.name == SERVICE_SETTINGS_FILE);
+        if changes.is_empty() || self.needs_restart() {
+            return Ok(());
+        }
+        self.apply_changes(&changes, &[])?;
+        self.update_facts(self.remote.record_join_list_copy()?)
     }
 
     /// Installs the package, and then all files.
