@@ -35,7 +35,7 @@ pub(super) fn highest_open_file_limit(limit: Rlimit) -> Option<u64> {
 pub(super) fn parse_socket_address(address: &OsStr) -> io::Result<SocketAddr> {
     #[cfg(target_os = "linux")]
     if let Some(name) = address.as_encoded_bytes().strip_prefix(b"@") {
-        return std::os::linux::net::SocketAddrExt::from_abstract_name(name);
+        return <SocketAddr as std::os::linux::net::SocketAddrExt>::from_abstract_name(name);
     }
     SocketAddr::from_pathname(address)
 }
