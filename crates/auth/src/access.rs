@@ -575,7 +575,7 @@ struct LoadedUsers {
     /// The hash of the file's content at the last read, or of the error message if that read failed. The file is parsed
     /// again only when this hash changes.
     digest: Digest,
-    /// The error from loading the version that is now on disk, or `None` if that version is the one in use.
+    /// The error from loading the version that is now on disk, or `None` if all of that version is in use.
     error: Option<Error>,
 }
 
@@ -791,6 +791,13 @@ impl LoadedUsers {
             let names = Vec::from_iter(users.duplicate_users.iter().map(String::as_str)).join(", ");
             warn!(%path, names, "duplicate users in users file; only the last entry for each user or token takes effect");
         }
+        let error = users.trailer_line.map(|line| Error::TrailingText {
+            path: path.to_string(),
+            line,
+        });
+        if let Some(error) = &error {
+            warn!(%error, "possible mistake in users file");
+        }
         let node = match node_user {
             "" => None,
             name => find_node_credentials(&text, name)?,
@@ -800,7 +807,7 @@ impl LoadedUsers {
             loaded_at: std::time::Instant::now(),
             node_credentials: node,
             digest: hash_content_or_error(&Ok(text)),
-            error: None,
+            error,
         })
     }
 }

@@ -13,6 +13,7 @@ use std::path::Path;
 use std::time::SystemTime;
 
 use chrono::{SecondsFormat, Utc};
+use common::secrets::hide_secrets;
 use parking_lot::Mutex;
 use serde::Serialize;
 use tracing::warn;
@@ -69,7 +70,8 @@ impl AuditLog {
         outcome: Result<(), String>,
     ) {
         let outcome = outcome.err().unwrap_or_else(|| "done".to_owned());
-        self.write_record(user, client, action, &outcome, 0);
+        let [action, outcome] = [action, &outcome].map(|text| hide_secrets(text, [""; 0]));
+        self.write_record(user, client, &action, &outcome, 0);
     }
 
     /// Logs a failed login, subject to rate limiting. `user` is the username that the client sent, or `None` if the

@@ -100,6 +100,8 @@ pub struct Users {
     pub empty_passwords: Vec<String>,
     /// The usernames of entries that have replaced an earlier entry.
     pub duplicate_users: BTreeSet<String>,
+    /// The number of the line on which the list ends, if more text follows it. That text is ignored.
+    pub trailer_line: Option<usize>,
     key: Key,
 }
 
@@ -188,6 +190,7 @@ impl Users {
     ///
     /// Returns a description of the problem that does not quote any secrets from the file.
     pub fn parse(text: &[u8], key: Key) -> Result<Self, String> {
+        let (entries, trailer_line) = parse_entries(text)?;
         let mut users = Self {
             public_permissions: Permissions::default(),
             users: HashMap::new(),
@@ -198,10 +201,11 @@ impl Users {
             unknown_fields: BTreeSet::new(),
             empty_passwords: Vec::new(),
             duplicate_users: BTreeSet::new(),
+            trailer_line,
             key,
         };
         let mut entry_keys = BTreeSet::new();
-        for mut entry in parse_entries(text)? {
+        for mut entry in entries {
             entry.reject_mistyped_fields()?;
             if !entry_keys.insert(entry.key()) {
                 users.duplicate_users.insert(entry.name().to_owned());
@@ -557,6 +561,16 @@ pub enum Error {
         /// A description of the problem, including the affected user or the position in the file where available.
         what: String,
     },
+    /// Text follows the list of users. The list is used anyway, so that a node does not stop because of it.
+    #[error(
+        "users file {path}: the text after the closing bracket on line {line} is ignored; remove the bracket or the text"
+    )]
+    TrailingText {
+        /// The path of the users file.
+        path: String,
+        /// The line on which the list ends.
+        line: usize,
+    },
     /// The `-join-as` user has only a password hash, so this node cannot authenticate as that user.
     #[error(
         "-join-as user {0} has only a password_hash, but this node needs the plaintext \"password\" to authenticate \
@@ -644,7 +658,7 @@ impl Entry {
 ///
 /// Returns [`Error::HashedNodePassword`] if the file contains only a hash of the password.
 pub fn find_node_credentials(text: &[u8], name: &str) -> Result<Option<Credentials>, Error> {
-    let entries = parse_entries(text).unwrap_or_default();
+    let (entries, _) = parse_entries(text).unwrap_or_default();
     let mut named = entries.into_iter().rev();
     match named.find(|entry| entry.username.as_deref() == Some(name) && entry.token_hash.is_none()) {
         Some(user) if user.password_hash.is_some() => Err(Error::HashedNodePassword(name.to_owned())),
@@ -653,11 +667,15 @@ pub fn find_node_credentials(text: &[u8], name: &str) -> Result<Option<Credentia
     }
 }
 
-/// Parses the JSON array of entries at the start of `text`, ignoring anything after the array.
-fn parse_entries(text: &[u8]) -> Result<Vec<Entry>, String> {
-    let mut lists = serde_json::Deserializer::from_slice(text).into_iter::<Option<Vec<Entry>>>();
+/// Parses the JSON array of entries at the start of `bytes`. Also returns its last line if more text follows it.
+fn parse_entries(bytes: &[u8]) -> Result<(Vec<Entry>, Option<usize>), String> {
+    let text = common::text::decode(bytes).map_err(|error| error.to_string())?;
+    let mut lists = serde_json::Deserializer::from_str(&text).into_iter::<Option<Vec<Entry>>>();
     match lists.next() {
-        Some(Ok(Some(entries))) => Ok(entries),
+        Some(Ok(Some(entries))) => {
+            let (list, trailer) = text.split_at(lists.byte_offset());
+            Ok((entries, (!trailer.trim().is_empty()).then(|| list.lines().count())))
+        }
         Some(Ok(None)) => Err("expected a list of users, found null".to_owned()),
         None => Err("file is empty".to_owned()),
         // Do not use serde's message, because it may quote a password.

@@ -341,7 +341,7 @@ impl ClientTlsOptions {
 }
 
 fn read_file(path: &Path) -> Result<Vec<u8>, SettingsError> {
-    std::fs::read(path).map_err(|error| invalid_file_error(path, &error))
+    common::text::read_pem_file(path).map_err(|error| invalid_file_error(path, &error))
 }
 
 fn invalid_file_error(path: &Path, reason: &dyn std::fmt::Display) -> SettingsError {

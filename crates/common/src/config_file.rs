@@ -14,7 +14,7 @@ use std::time::Duration;
 use serde_json::{Map, Value};
 use tracing::warn;
 
-use crate::{closest_match, duration};
+use crate::{closest_match, duration, text};
 
 #[cfg(test)]
 mod tests;
@@ -214,9 +214,9 @@ impl ConfigObject {
 
 const EXPECTED_DURATION: &str = "a duration greater than 0, such as \"10m\"";
 
-/// Reads a file that a configuration refers to, such as a certificate. The error names the file.
+/// Reads a certificate, key or token that a configuration refers to. The error names the file.
 pub fn read_file(path: &str) -> ConfigResult<Vec<u8>> {
-    std::fs::read(path).map_err(|error| format!("could not read {path}: {error}"))
+    text::read_pem_file(path).map_err(|error| format!("could not read {path}: {error}"))
 }
 
 /// Replaces `$NAME` and `${NAME}` with the value of the environment variable, or with an empty string if it is unset.
@@ -229,7 +229,7 @@ pub fn expand(text: &str) -> String {
 }
 
 /// Like [`expand`], but takes the value of each variable from `look_up`.
-pub fn expand_variables_with(text: &str, look_up: impl Fn(&str) -> String) -> String {
+pub fn expand_variables_with(text: &str, mut look_up: impl FnMut(&str) -> String) -> String {
     let mut expanded = String::with_capacity(text.len());
     let mut rest = text;
     while let Some((before, after)) = rest.split_once('$') {
@@ -248,6 +248,46 @@ pub fn expand_variables_with(text: &str, look_up: impl Fn(&str) -> String) -> St
     }
     expanded.push_str(rest);
     expanded
+}
+
+/// Returns the names of the variables that [`expand`] replaces in `text`.
+pub fn find_variable_names(text: &str) -> BTreeSet<String> {
+    let mut names = BTreeSet::new();
+    expand_variables_with(text, |name| {
+        names.insert(name.to_owned());
+        String::new()
+    });
+    names
+}
+
+/// Adds the variables that have caused `error` to it. `text` is the configuration before it was expanded with `look_up`.
+pub fn name_invalid_variables(error: String, text: &str, look_up: impl Fn(&str) -> String) -> String {
+    // A number is valid both inside and outside a string.
+    let is_json_with_only = |variable: &str| {
+        let expanded = expand_variables_with(text, |name| {
+            if name == variable {
+                look_up(name)
+            } else {
+                "1".to_owned()
+            }
+        });
+        serde_json::from_str::<Value>(&expanded).is_ok()
+    };
+    let mut names = find_variable_names(text);
+    names.retain(|name| is_json_with_only("") && !is_json_with_only(name));
+    // The error of a field starts with its name.
+    if let Some(field) = error.split('`').nth(1)
+        && let Some((_, value)) = text.split_once(&format!("\"{field}\""))
+    {
+        names.extend(find_variable_names(value.split([',', '\n']).next().unwrap_or(value)));
+    }
+    if names.is_empty() {
+        return error;
+    }
+    format!(
+        "{error}; check the value of the environment variable {}",
+        Vec::from_iter(names).join(" and ")
+    )
 }
 
 fn variable_name_length(text: &str) -> usize {

@@ -34,6 +34,12 @@ pub enum SyntaxError {
     InvalidName,
 }
 
+/// Decodes a file that an operator has written into the form that systemd reads correctly: UTF-8 without a byte order
+/// mark, and with line feeds.
+pub fn decode(bytes: &[u8]) -> std::io::Result<String> {
+    Ok(crate::text::decode(bytes)?.replace("\r\n", "\n"))
+}
+
 /// Returns the variables that systemd would set. The last assignment of a variable applies.
 ///
 /// # Errors

@@ -9,10 +9,12 @@ pub mod environment_file;
 pub mod pg_dump;
 pub mod responses;
 pub mod restore_point;
+pub mod secrets;
 pub mod setup_directory;
 pub mod sqlite_header;
 pub mod state_file;
 pub mod terminal;
+pub mod text;
 
 use std::error::Error;
 use std::net::{IpAddr, Ipv6Addr};

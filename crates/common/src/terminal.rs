@@ -1,15 +1,17 @@
 //! Input and output that the commands of `quorlite` and `quorlited` share.
 
-use std::io::{self, IsTerminal as _, Write as _};
+use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
 
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
+
+use crate::text::{TextReader, UTF_8};
 
 /// Reads a line from standard input, and returns it without the line ending. On a terminal, prints `prompt` to standard
 /// error, and disables echo while it reads.
 ///
 /// # Errors
 ///
-/// Fails if the line is not UTF-8, or after an I/O error.
+/// Fails if the line is malformed, or after an I/O error.
 pub fn read_password(prompt: &str) -> io::Result<String> {
     let stdin = io::stdin();
     if !stdin.is_terminal() {
@@ -28,7 +30,7 @@ pub fn read_password(prompt: &str) -> io::Result<String> {
 
 fn read_line() -> io::Result<String> {
     let mut line = String::new();
-    io::stdin().read_line(&mut line)?;
+    TextReader::new(io::stdin().lock(), UTF_8).read_line(&mut line)?;
     Ok(line.trim_end_matches(['\r', '\n']).to_owned())
 }
 

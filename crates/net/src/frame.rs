@@ -98,7 +98,9 @@ pub enum ConnectionError {
     )]
     Unauthenticated,
     /// Both nodes have a `-cluster-secret-file`, but the secrets differ.
-    #[error("peer's secret does not match this node's -cluster-secret-file")]
+    #[error(
+        "peer's secret does not match this node's -cluster-secret-file; a byte order mark in either file counts too"
+    )]
     SecretMismatch,
     /// The listener has reached its connection limit.
     #[error("too many connections on the inter-node port")]

@@ -23,6 +23,7 @@ use std::sync::Arc;
 use std::{fmt, io};
 
 use bytes::Bytes;
+use common::text::Encoding;
 use parking_lot::RwLock;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::agreement::{EphemeralPrivateKey, UnparsedPublicKey, X25519, agree_ephemeral};
@@ -31,7 +32,7 @@ use ring::hmac::{self, HMAC_SHA256};
 use ring::rand::{SecureRandom, SystemRandom};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
-use tracing::debug;
+use tracing::{debug, warn};
 
 use crate::channel::{ADMISSION_QUEUED_FRAMES_MAX, Channel, Duplex};
 use crate::frame::{ConnectionError, Hello};
@@ -99,6 +100,10 @@ impl ClusterSecret {
             what,
         };
         let text = std::fs::read(path).map_err(|error| invalid(error.to_string()))?;
+        // The secret is not decoded, because nodes of different releases would then disagree about it.
+        if Encoding::for_bom(&text).is_some() {
+            warn!(path = %path.display(), "-cluster-secret-file starts with a byte order mark, which is part of the secret");
+        }
         Self::new(text.trim_ascii()).ok_or_else(|| {
             invalid(format!(
                 "secret must have at least {SECRET_BYTES_MIN} characters; generate one with \

@@ -5,21 +5,26 @@
 //! bypass the queue. The audit log is a separate file, and is written synchronously.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
+use std::fmt;
 use std::io::{self, Write};
 use std::panic::{self, PanicHookInfo};
 use std::sync::{OnceLock, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use common::secrets::hide_secrets;
 use parking_lot::Mutex;
 use store::supervisor;
 use tokio::sync::Semaphore;
 use tracing::level_filters::LevelFilter;
-use tracing::{Level, error};
+use tracing::{Event, Level, Subscriber, error};
 use tracing_appender::non_blocking::{ErrorCounter, NonBlockingBuilder, WorkerGuard};
 use tracing_subscriber::Layer;
 use tracing_subscriber::filter::Targets;
+use tracing_subscriber::fmt::format::Writer;
+use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::registry::LookupSpan;
 use tracing_subscriber::util::{SubscriberInitExt, TryInitError};
 
 /// Capacity of the queue. With typical lines, a full queue takes less than 1 MB.
@@ -63,10 +68,35 @@ pub fn start(level: &str) -> Result<(), TryInitError> {
         .with_default(server_level)
         .with_target("openraft", raft_level);
     let lines = tracing_subscriber::fmt::layer()
+        .map_event_format(OneLineFormat)
         .with_writer(writer)
         .with_ansi(false)
         .with_filter(filter);
     tracing_subscriber::registry().with(lines).try_init()
+}
+
+/// Escapes the control characters in each record, e.g. the line breaks in a slow query. Log collectors read one record per
+/// line, and a terminal would execute escape sequences.
+struct OneLineFormat<F>(F);
+
+impl<S, N, F> FormatEvent<S, N> for OneLineFormat<F>
+where
+    S: Subscriber + for<'s> LookupSpan<'s>,
+    N: for<'w> FormatFields<'w> + 'static,
+    F: FormatEvent<S, N>,
+{
+    fn format_event(&self, context: &FmtContext<'_, S, N>, mut out: Writer<'_>, event: &Event<'_>) -> fmt::Result {
+        let mut record = String::new();
+        self.0.format_event(context, Writer::new(&mut record), event)?;
+        for character in record.strip_suffix('\n').unwrap_or(&record).chars() {
+            if character.is_control() || matches!(character, '\u{2028}' | '\u{2029}') {
+                write!(out, "{}", character.escape_debug())?;
+            } else {
+                out.write_char(character)?;
+            }
+        }
+        writeln!(out)
+    }
 }
 
 /// Returns the log levels for Quorlite and for the Raft library. An unrecognized `level` is treated as the default,
@@ -101,7 +131,7 @@ pub fn finish(fatal: Option<&anyhow::Error>) {
     };
     // If the log is slow, the error matters more than the rest of the queue.
     write_with_timeout(EXIT_WAIT_MAX / 2, flush);
-    let message = crate::process::redact_message(&format!("fatal: {fatal}"), std::env::args_os());
+    let message = hide_secrets(&format!("fatal: {fatal}"), std::env::args_os());
     write_with_timeout(EXIT_WAIT_MAX.saturating_sub(started_at.elapsed()), move || {
         write_line(&message)
     });

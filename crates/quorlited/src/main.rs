@@ -74,7 +74,7 @@ fn print_stdout(text: &str) -> ExitCode {
 
 /// Prints `text` to standard error and returns `code`. Ignores write errors, because `code` reports the result.
 fn print_stderr(text: &str, code: u8) -> ExitCode {
-    let text = process::redact_message(text, std::env::args_os());
+    let text = common::secrets::hide_secrets(text, std::env::args_os());
     let _ = writeln!(io::stderr(), "{}", text.trim_end());
     ExitCode::from(code)
 }

@@ -113,9 +113,14 @@ impl ProcessChecks {
     /// Checks the users file and the certificates. Blocks while it reloads any that have changed.
     fn check_files(&self) -> Vec<Finding> {
         let mut findings = Vec::new();
-        // The error is not included, because it may quote a password.
-        if self.access.reload_error().is_some() {
-            let description = "the -auth file could not be reloaded, so its last valid version remains in effect";
+        if let Some(error) = self.access.reload_error() {
+            let description = match error {
+                auth::users::Error::TrailingText { .. } => {
+                    "the -auth file has text after its list of users, which is ignored"
+                }
+                // The error is not included, because it may quote a password.
+                _ => "the -auth file could not be reloaded, so its last valid version remains in effect",
+            };
             findings.push(Finding::new(ProblemKind::UsersFileInvalid, description));
         }
         let now = UNIX_EPOCH.elapsed().unwrap_or_default();

@@ -12,6 +12,7 @@ mod abbreviate;
 mod classify;
 mod normalize;
 mod pragma_table;
+mod script;
 mod split;
 mod token;
 
@@ -19,6 +20,7 @@ pub use crate::abbreviate::abbreviate;
 pub use crate::classify::{BeginMode, Control, Pragma, Setting, StatementKind, TimeoutPragma, classify, parse_bool};
 pub use crate::normalize::{TRUNCATION_MARK, normalize};
 pub use crate::pragma_table::{NO_OP_SQL, PRAGMAS, PragmaClass, SessionAction, is_off};
+pub use crate::script::{ScriptError, ScriptKind, ScriptProblem, ScriptScanner};
 pub use crate::split::{SplitState, is_complete, split_statements, trim_after_last_statement};
 pub use crate::token::{
     Token, TokenKind, Tokens, begins_with, contains_word, find_inserted_or_deleted_table, is_letter, is_one_of, lex,

@@ -12,6 +12,7 @@ use std::time::SystemTime;
 
 use backup::reports::RestoreRequest;
 use bytes::Bytes;
+use common::text::{MalformedText, TextDecoder, UTF_8};
 use common::{pg_dump, sqlite_header};
 use futures_util::{StreamExt as _, stream};
 use hyper::StatusCode;
@@ -22,6 +23,7 @@ use service::message::{BackupFormat, BackupRequest};
 use service::session::SessionState;
 use service::transfer::{self, BackupSource};
 use service::{BootUpload, Error, FailureKind, LoadUpload, Permission, ResponseBody, Service, is_database};
+use sql_syntax::{ScriptKind, ScriptScanner};
 use store::events::{Event, EventKind};
 use store::member::Leadership;
 use xxhash_rust::xxh3::Xxh3;
@@ -32,7 +34,7 @@ use crate::endpoint::statements::INVALID_UTF8_MESSAGE;
 use crate::endpoint::{self, ApiRoute, GET, HandlerResult, POST, json_route, plain_route, sql, transaction};
 use crate::failure;
 use crate::phase::Backend;
-use crate::request::{ApiRequest, ChunkReader, Params, Utf8Validator, parse_idempotency_key, to_nonzero_micros};
+use crate::request::{ApiRequest, ChunkReader, Params, parse_idempotency_key, to_nonzero_micros};
 use crate::response::{self, ApiResponse};
 
 #[cfg(test)]
@@ -197,12 +199,6 @@ const EMPTY_BODY_MESSAGE: &str =
 const GZIP_BODY_MESSAGE: &str =
     "the body is compressed with gzip; decompress it first: gunzip -c FILE | curl --data-binary @- URL";
 
-/// The UTF-16 byte order marks.
-const UTF_16_BOMS: [&[u8]; 2] = [&[0xff, 0xfe], &[0xfe, 0xff]];
-
-const UTF_16_BODY_MESSAGE: &str = "the body is encoded as UTF-16, which PowerShell uses for > redirection; convert it to UTF-8: iconv -f UTF-16 \
-     -t UTF-8 FILE | curl --data-binary @- URL";
-
 /// The prefix that a follower adds to the leader's error message when a forwarded load of a SQLite file fails.
 const REMOTE_ERROR_PREFIX: &str = "remote node failed to load: ";
 
@@ -253,7 +249,7 @@ async fn load_from_body(
     let mut load = service.begin_load(&request.caller).await.map_err(to_response)?;
     check_disk_space(request, service)?;
     load.expected_bytes = request.content_length().unwrap_or(0);
-    let Some(mut first) = chunks.next().await? else {
+    let Some(first) = chunks.next().await? else {
         return Err(bad_request(EMPTY_BODY_MESSAGE));
     };
     if pg_dump::is_dump(&first) {
@@ -262,21 +258,13 @@ async fn load_from_body(
     if first.starts_with(GZIP_MAGIC) {
         return Err(bad_request(GZIP_BODY_MESSAGE));
     }
-    if UTF_16_BOMS.iter().any(|bom| first.starts_with(bom)) {
-        return Err(bad_request(UTF_16_BODY_MESSAGE));
-    }
     let form = if is_database(&first) {
         LoadFormat::File
     } else {
         LoadFormat::Sql
     };
-    let pragmas = session.pragmas().concat();
-    if form == LoadFormat::Sql && !pragmas.is_empty() {
-        // Prepend the session's PRAGMA statements to the first line of the dump, without a line break, so that line
-        // numbers in error messages still match the client's file.
-        first = [pragmas.as_bytes(), &first].concat().into();
-    }
-    match append_chunks(request, &mut load, first, chunks, form).await {
+    let dump = (form == LoadFormat::Sql).then(|| DumpDecoder::new(session.pragmas().concat()));
+    match append_chunks(request, &mut load, first, chunks, dump).await {
         Ok(key) => {
             let timeout = if request.params.has_flag("timeout") {
                 request.caller.timeout
@@ -314,38 +302,70 @@ fn bad_request(text: &str) -> Box<ApiResponse> {
     Box::new(ApiResponse::failure(StatusCode::BAD_REQUEST, text))
 }
 
-/// Replicates the chunk `first` and the remaining `chunks` through the Raft log. For a SQL dump, also checks that the
-/// text is valid UTF-8. If the client sent an idempotency key, returns that key together with a hash of the whole body.
+/// Replicates the chunk `first` and the remaining `chunks` through the Raft log. SQL text passes through `dump`. If the
+/// client sent an idempotency key, returns that key together with a hash of the whole body.
 async fn append_chunks(
     request: &ApiRequest,
     load: &mut LoadUpload,
     first: Bytes,
     chunks: &mut ChunkReader,
-    form: LoadFormat,
+    mut dump: Option<DumpDecoder>,
 ) -> Result<Option<IdempotencyKey>, Box<ApiResponse>> {
-    let invalid_text = |utf8: &Utf8Validator| {
-        let text = match utf8.line() {
-            1 => INVALID_UTF8_MESSAGE.to_owned(),
-            line => format!("{} (line {line})", INVALID_UTF8_MESSAGE),
-        };
-        Box::new(response::request_failed(request.params.style(), &text, None))
-    };
+    let invalid_text = |text: String| Box::new(response::request_failed(request.params.style(), &text, None));
     let mut hasher = Xxh3::new();
-    let mut utf8 = Utf8Validator::default();
     let mut next = Some(first);
-    while let Some(chunk) = next {
-        if form == LoadFormat::Sql && !utf8.validate(&chunk) {
-            return Err(invalid_text(&utf8));
+    while let Some(mut chunk) = next {
+        if let Some(dump) = &mut dump {
+            chunk = dump.decode(&chunk).map_err(invalid_text)?;
         }
         hasher.update(&chunk);
         let appended = load.append_chunk(chunk).await;
         appended.map_err(|error| Box::new(failure::operation_error(request, "", &error)))?;
         next = chunks.next().await?;
     }
-    if form == LoadFormat::Sql && !utf8.is_complete() {
-        return Err(invalid_text(&utf8));
-    }
+    dump.map(DumpDecoder::finish).transpose().map_err(invalid_text)?;
     parse_idempotency_key(&request.headers, request.caller.identity.name(), || hasher.digest())
+}
+
+/// Converts an uploaded dump to UTF-8, and checks it before the load is logged. The rules of the code that executes a load
+/// cannot become stricter, because that code also replays log archives.
+struct DumpDecoder {
+    decoder: TextDecoder,
+    scanner: ScriptScanner,
+    /// The session's PRAGMA statements, until they are prepended to the first chunk. They contain no line break, so that
+    /// the line numbers in errors match the client's file.
+    pragmas: String,
+}
+
+impl DumpDecoder {
+    fn new(pragmas: String) -> Self {
+        Self {
+            decoder: TextDecoder::new(UTF_8),
+            scanner: ScriptScanner::default(),
+            pragmas,
+        }
+    }
+
+    fn decode(&mut self, chunk: &[u8]) -> Result<Bytes, String> {
+        let mut text = std::mem::take(&mut self.pragmas);
+        let start = text.len();
+        self.decoder.decode(chunk, &mut text).map_err(|error| match error {
+            MalformedText { encoding, .. } if encoding != UTF_8 => error.to_string(),
+            MalformedText { line: 1, .. } => INVALID_UTF8_MESSAGE.to_owned(),
+            MalformedText { line, .. } => format!("{INVALID_UTF8_MESSAGE} (line {line})"),
+        })?;
+        self.scanner
+            .push(&text.as_bytes()[start..])
+            .map_err(|error| error.to_string())?;
+        // The decoder reserves three times the size of the chunk.
+        text.shrink_to_fit();
+        Ok(text.into())
+    }
+
+    fn finish(mut self) -> Result<(), String> {
+        self.decode(&[])?;
+        self.scanner.finish(ScriptKind::Dump).map_err(|error| error.to_string())
+    }
 }
 
 fn make_load_response(request: &ApiRequest, form: LoadFormat, reply: &WriteReply, leader: Option<&str>) -> ApiResponse {

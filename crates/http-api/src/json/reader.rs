@@ -3,11 +3,10 @@
 //! This is a custom parser because serde cannot reproduce rqlite's behavior:
 //! * The form of a number literal determines its type, so `1` is an integer and `1.0` is a real.
 //! * The first token determines the error, so `{` is an invalid request rather than invalid JSON.
-//! * Anything after the closing bracket is ignored.
 //! * An unpaired surrogate becomes U+FFFD instead of an error.
 //!
 //! ```text
-//!  [ "SQL", ["SQL", value, {"name": value}, [0,255]], {"sql": "SQL", "params": […], "rows": 1}, … ]  ignored
+//!  [ "SQL", ["SQL", value, {"name": value}, [0,255]], {"sql": "SQL", "params": […], "rows": 1}, … ]
 //!    └─ Statement::sql    └─ Parameter  └─ BLOB                                       └─ Statement::condition
 //! ```
 
@@ -39,6 +38,12 @@ pub enum ParseError {
     /// The body is not valid JSON.
     #[error("invalid JSON body")]
     Json,
+    /// The body is not UTF-8. Replacing the bytes could make two different keys equal.
+    #[error("invalid JSON body: the byte at offset {0} is not valid UTF-8; encode the body as UTF-8")]
+    Encoding(usize),
+    /// Text follows the statement list. It may contain statements that were meant to run.
+    #[error("invalid request: text follows the closing bracket of the statement list at offset {0}")]
+    TrailingText(usize),
     /// The JSON has an unexpected structure.
     #[error("invalid request")]
     Shape,
@@ -63,7 +68,7 @@ impl ParseError {
             Self::Json | Self::Shape | Self::Empty => format!("{self}: {STATEMENT_LIST_HINT}"),
             Self::Object => format!("{self}: {STATEMENT_OBJECT_HINT}"),
             Self::Unsupported(_) => format!("{self}: {PARAMETER_HINT}"),
-            Self::Number(_) => self.to_string(),
+            Self::Encoding(_) | Self::TrailingText(_) | Self::Number(_) => self.to_string(),
         }
     }
 }
@@ -74,18 +79,21 @@ impl ParseError {
 ///
 /// Returns the first error in the body.
 pub fn parse_statements(body: &[u8]) -> Result<Vec<Statement>, ParseError> {
-    // Replace invalid UTF-8 with U+FFFD. Outside of a string, that character then causes a syntax error. Valid UTF-8 is
-    // borrowed without a copy.
-    let text = str::from_utf8(body).map_or_else(|_| String::from_utf8_lossy(body), Cow::Borrowed);
-    let mut scanner = Scanner::new(&text);
-    if scanner.peek()? != JsonKind::Array {
-        scanner.skip_token()?;
+    let text = str::from_utf8(body).map_err(|error| ParseError::Encoding(error.valid_up_to()))?;
+    let mut scanner = Scanner::new(text);
+    let kind = scanner.peek()?;
+    scanner.skip_token()?;
+    // Go encodes an empty list as `null`.
+    if !matches!(kind, JsonKind::Array | JsonKind::Null) {
         return Err(ParseError::Shape);
     }
-    scanner.consume_opening_bracket();
     let mut statements = Vec::new();
-    while scanner.next_item(b']', statements.is_empty())? {
+    while kind == JsonKind::Array && scanner.next_item(b']', statements.is_empty())? {
         statements.push(parse_statement(&mut scanner)?);
+    }
+    let end = scanner.at;
+    if scanner.peek_non_whitespace().is_ok() {
+        return Err(ParseError::TrailingText(end - 1));
     }
     if statements.is_empty() {
         Err(ParseError::Empty)

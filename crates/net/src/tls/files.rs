@@ -32,7 +32,7 @@ pub fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Er
 }
 
 pub(super) fn read_file(path: &Path) -> Result<Vec<u8>, Error> {
-    std::fs::read(path).map_err(|source| Error::Read {
+    common::text::read_pem_file(path).map_err(|source| Error::Read {
         path: path.to_owned(),
         source,
     })

@@ -42,7 +42,7 @@ pub(super) fn parent_directory(path: &Path) -> &Path {
 }
 
 pub(super) fn read_text(path: &Path) -> Result<String> {
-    fs::read_to_string(path).map_err(file_error("read", path))
+    common::text::read_file(path).map_err(file_error("read", path))
 }
 
 /// Returns the content of a file, or `None` if it does not exist.

@@ -238,7 +238,8 @@ fn write_peers_file(dir: &Path, name: &str, address: &str, discard_from: Option<
 
 /// Parses and validates the contents of `peers.json`.
 fn parse_peers_file(bytes: &[u8]) -> ConfigResult<Vec<RecoveryMember>> {
-    let value: Value = serde_json::from_slice(bytes).map_err(|error| format!("invalid JSON: {error}"))?;
+    let text = common::text::decode(bytes).map_err(|error| error.to_string())?;
+    let value: Value = serde_json::from_str(&text).map_err(|error| format!("invalid JSON: {error}"))?;
     let list = value.as_array().ok_or("expected a JSON array of nodes")?;
     let mut members: Vec<RecoveryMember> = Vec::new();
     for entry in list {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use common::secrets::hide_secrets;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use tracing::{info, warn};
@@ -50,7 +51,8 @@ pub struct Problem {
 impl Problem {
     /// Creates a problem of `node`, and removes any secrets in URLs from `description`.
     pub fn new(kind: ProblemKind, node: &str, since_us: i64, description: &str) -> Self {
-        let mut description = redact_urls(description);
+        let line = Vec::from_iter(description.split_whitespace()).join(" ");
+        let mut description = hide_secrets(&line, [""; 0]);
         description.truncate(description.floor_char_boundary(DESCRIPTION_BYTES_MAX));
         Self {
             name: kind.name().to_owned(),
@@ -72,25 +74,6 @@ impl Problem {
     /// Returns whether `other` is a report of the same problem, perhaps from another node or with a newer description.
     pub fn is_same(&self, other: &Self) -> bool {
         self.name == other.name && self.node == other.node && self.subject == other.subject
-    }
-}
-
-/// Removes the credentials and the query string from each URL in `text`, and joins its lines.
-pub(super) fn redact_urls(text: &str) -> String {
-    let words: Vec<String> = text.split_whitespace().map(redact_url).collect();
-    words.join(" ")
-}
-
-fn redact_url(word: &str) -> String {
-    match word.split_once("://") {
-        Some((scheme, rest)) => {
-            let rest = rest.split_once('?').map_or(rest, |(rest, _)| rest);
-            format!("{scheme}://{}", rest.rsplit_once('@').map_or(rest, |(_, rest)| rest))
-        }
-        None => match word.rsplit_once('@') {
-            Some((credentials, address)) if credentials.contains(':') => address.to_owned(),
-            Some(_) | None => word.to_owned(),
-        },
     }
 }
 

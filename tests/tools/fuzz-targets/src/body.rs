@@ -13,7 +13,7 @@ use crate::meter::{Meter, with_memory_limit};
 pub fn run(data: &[u8], meter: &dyn Meter) {
     let parsed = with_memory_limit(meter, data.len(), || reader::parse_statements(data));
     let text = String::from_utf8_lossy(data);
-    match model::parse_statements(&text) {
+    match str::from_utf8(data).ok().and_then(model::parse_statements) {
         Some(expected) => assert_eq!(parsed, expected, "{text}"),
         None => assert!(parsed.is_err(), "{text}: {parsed:?}"),
     }

@@ -73,9 +73,20 @@ fn plain_and_parameterized_statements_can_be_mixed() {
 }
 
 #[test]
-fn bytes_after_the_closing_bracket_are_ignored() {
-    for body in [r#"["a"]"#, r#"["a"] garbage"#, r#"["a"]]"#, "[\"a\"]\n", "[\"a\"]\0"] {
-        assert_eq!(parse_valid_body(body), [Statement::new("a")], "{body}");
+fn only_whitespace_may_follow_the_closing_bracket() {
+    assert_eq!(parse_valid_body("[\"a\"] \r\n"), [Statement::new("a")]);
+    for body in [
+        r#"["a"] garbage"#,
+        r#"["a"]]"#,
+        r#"["a"], "b"]"#,
+        r#"["a"]["b"]"#,
+        "[\"a\"]\0",
+    ] {
+        assert_eq!(
+            parse_statements(body.as_bytes()),
+            Err(ParseError::TrailingText(4)),
+            "{body}"
+        );
     }
 }
 
@@ -119,7 +130,7 @@ fn rejects_invalid_bodies() {
         ("[[\"a\",[\"b\"", "invalid JSON body"),
         ("{}", "invalid request"),
         ("{", "invalid request"),
-        ("null", "invalid request"),
+        ("null", "no statements"),
         ("\"x\"", "invalid request"),
         ("12x", "invalid request"),
         ("true", "invalid request"),
@@ -221,12 +232,8 @@ fn strings_are_unescaped() {
 }
 
 #[test]
-fn invalid_utf8_becomes_replacement_characters() {
-    assert_eq!(
-        parse_statements(b"[\"a\xffb\"]").unwrap(),
-        [Statement::new("a\u{fffd}b")]
-    );
-    assert_eq!(parse_statements(b"\xff[\"a\"]"), Err(ParseError::Json));
+fn invalid_utf8_is_rejected() {
+    assert_eq!(parse_statements(b"[\"a\xffb\"]"), Err(ParseError::Encoding(3)));
 }
 
 #[test]

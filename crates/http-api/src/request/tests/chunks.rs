@@ -1,9 +1,8 @@
-//! Tests chunked uploads: draining rejected bodies and validating UTF-8 across chunks.
+//! Tests that rejected uploads are drained.
 
 use http_wire::Request;
 use tokio::net::TcpStream;
 
-use crate::request::Utf8Validator;
 use crate::tests::TestServer;
 
 /// A body size that exceeds the socket buffers of both ends together, so that sending blocks unless the server reads.
@@ -28,26 +27,4 @@ async fn rejected_upload_is_drained_so_the_client_receives_the_error() {
     assert!(response.ends_with("not leader\n"), "{response}");
     let response = send_then_read(&leaderless, "/db/load", b"SELECT 1").await;
     assert!(response.ends_with("leader not found\n"), "{response}");
-}
-
-#[test]
-fn utf8_character_may_span_chunks() {
-    let text = "aé€😀z".as_bytes();
-    for split in 0..=text.len() {
-        for second in split..=text.len() {
-            let mut utf8 = Utf8Validator::default();
-            for chunk in [&text[..split], &text[split..second], &text[second..]] {
-                assert!(utf8.validate(chunk));
-            }
-            assert!(utf8.is_complete());
-        }
-    }
-    for bad in [&b"\xff"[..], b"\xc3\x28", b"\xe2\x82\x28"] {
-        for split in 0..=bad.len() {
-            let mut utf8 = Utf8Validator::default();
-            assert!(!(utf8.validate(&bad[..split]) && utf8.validate(&bad[split..])));
-        }
-    }
-    let mut truncated = Utf8Validator::default();
-    assert!(truncated.validate(b"\xe2\x82") && !truncated.is_complete());
 }

@@ -1,6 +1,5 @@
 //! The certificate authority of `quorlited cert` and `quorlited setup`, and the private keys of the hosts.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -130,7 +129,7 @@ pub(crate) fn load_or_create_key(path: &Path) -> Result<KeyPair> {
 }
 
 pub(crate) fn load_key(path: &Path) -> Result<KeyPair> {
-    let text = fs::read_to_string(path).map_err(file_error("read", path))?;
+    let text = common::text::read_file(path).map_err(file_error("read", path))?;
     KeyPair::from_pem(&text).map_err(|error| {
         let path = path.display();
         anyhow!("could not parse {path}: {error}; restore the file, or delete it if it is a host's key")

@@ -53,7 +53,8 @@ fn read_files(dir: &Path) -> Result<Vec<(PathBuf, String)>> {
         let is_hidden = path.file_name().unwrap_or_default().to_string_lossy().starts_with('.');
         if !is_hidden && path.is_file() {
             let content = read_if_exists(&path)?.unwrap_or_default();
-            files.push((path, String::from_utf8_lossy(&content).into_owned()));
+            // A binary file, such as an extension, is neither a configuration nor a key.
+            files.push((path, common::text::decode(&content).unwrap_or_default()));
         }
     }
     Ok(files)

@@ -194,7 +194,7 @@ fn read_secrets(dir: &Path) -> Result<Vec<ClientSecret>> {
 /// Returns the secret in a file, or `None` if the file is missing or empty.
 fn read_secret(path: &Path) -> Result<Option<String>> {
     let content = read_if_exists(path)?.unwrap_or_default();
-    let text = String::from_utf8_lossy(&content);
+    let text = common::text::decode(&content).map_err(file_error("read", path))?;
     let secret = text.trim_end_matches(['\r', '\n']);
     Ok((!secret.is_empty()).then(|| secret.to_owned()))
 }

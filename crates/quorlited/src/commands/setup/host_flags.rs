@@ -2,10 +2,10 @@
 
 use anyhow::{Result, anyhow, bail, ensure};
 use common::environment_file::{CLUSTER_FLAGS_VARIABLE, FLAGS_VARIABLE, take_arguments, validate_variables};
+use common::secrets::hide_secrets;
 
 use crate::config::{Config, ConfigError};
 use crate::flags::{self, FlagError};
-use crate::process::redact_message;
 
 /// Fails unless the server accepts the flags in a host's `cluster.conf` and `quorlited.conf`, whose contents are given.
 /// The files that the flags name are not checked, because they may exist only on the host.
@@ -22,7 +22,7 @@ pub(super) fn check_host_flags(service_settings: &str, operator_settings: &str) 
     if let Some(name) = variables.keys().find(|name| is_misspelled(name)) {
         bail!("the node would ignore {name}; put all flags in {FLAGS_VARIABLE}");
     }
-    check_arguments(&arguments).map_err(|error| anyhow!(redact_message(&error.to_string(), &arguments)))
+    check_arguments(&arguments).map_err(|error| anyhow!(hide_secrets(&error.to_string(), &arguments)))
 }
 
 fn check_arguments(arguments: &[String]) -> Result<()> {

@@ -10,9 +10,10 @@ const SUPPORTED_NESTING_DEPTH: usize = 10_000;
 
 type ParseResult<T> = Result<T, ParseError>;
 
-/// Parses the statements in `text`. Returns `None` if the first JSON value in `text` is invalid or might exceed
+/// Parses the statements in `text`. Returns `None` if `text` is not exactly one JSON value, or might exceed
 /// [`SUPPORTED_NESTING_DEPTH`]. In that case, the parser under test must return an error, but any error is accepted.
 pub fn parse_statements(text: &str) -> Option<ParseResult<Vec<Statement>>> {
+    serde_json::from_str::<IgnoredAny>(text).ok()?;
     let (document, _) = split_first_value(text)?;
     let depth_upper_bound = document.bytes().filter(|byte| matches!(byte, b'[' | b'{')).count();
     if depth_upper_bound > SUPPORTED_NESTING_DEPTH {
@@ -22,6 +23,9 @@ pub fn parse_statements(text: &str) -> Option<ParseResult<Vec<Statement>>> {
 }
 
 fn parse_statement_list(document: &str) -> ParseResult<Vec<Statement>> {
+    if document == "null" {
+        return Err(ParseError::Empty);
+    }
     if !document.starts_with('[') {
         return Err(ParseError::Shape);
     }

@@ -82,9 +82,28 @@ async fn invalid_bodies_are_rejected_with_specific_errors() {
     assert_eq!(status_and_body(&response), (200, expected));
     let response = server.post_bytes("/db/load", b"SELECT 1;\n\nSELECT 'Z\xfcrich'").await;
     assert!(response.body.contains("invalid UTF-8 (line 3)"), "{}", response.body);
-    let response = server.post_bytes("/db/load", b"\xff\xfeS\0E\0").await;
+    for (dump, message) in [
+        (
+            "CREATE TABLE t(a);\n/* a *\nCREATE TABLE u(a);",
+            "line 2: the comment has no closing",
+        ),
+        (
+            "BEGIN; CREATE TABLE t(a);\nROLLBACK;",
+            "line 2: the dump ends with ROLLBACK",
+        ),
+        ("-- DumpCREATE TABLE t(a);", "only comments"),
+    ] {
+        let response = server.post("/db/load", dump).await;
+        assert!(response.body.contains(message), "{}", response.body);
+    }
+    // The rejected dumps have not created the table.
+    let utf16: Vec<u8> = "\u{feff}CREATE TABLE t(é)"
+        .encode_utf16()
+        .flat_map(u16::to_le_bytes)
+        .collect();
+    let response = server.post_bytes("/db/load", &utf16).await;
     assert!(
-        response.status == 400 && response.body.contains("iconv"),
+        response.status == 200 && !response.body.contains("error"),
         "{}",
         response.body
     );
