@@ -4,9 +4,10 @@ use std::io::{self, Write as _};
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser, Subcommand};
+use common::secrets::hide_secrets;
 
 use crate::admin::{deploy, node, restart, settings, status, verify};
-use crate::arguments::{UsageError, env_var, hide_secrets, is_url, leaks_environment_credentials};
+use crate::arguments::{UsageError, env_var, is_url, leaks_environment_credentials};
 use crate::shell::{self, ShellArguments};
 use crate::{bench, doctor, migrate, proxy, recovery};
 
@@ -87,7 +88,7 @@ pub fn run_subcommand(args: &[String], url: Option<&str>) -> anyhow::Result<Exit
     let command_line = match CommandLine::try_parse_from(["quorlite".to_owned()].iter().chain(&args)) {
         Ok(command_line) => command_line,
         Err(error) if error.use_stderr() => {
-            write!(io::stderr(), "{}", hide_secrets(error.to_string(), &args))?;
+            write!(io::stderr(), "{}", hide_secrets(&error.to_string(), &args))?;
             // A monitoring system would take the usual 2 for a critical problem.
             let code = if args[0] == "doctor" { doctor::EXIT_UNKNOWN } else { 2 };
             return Ok(ExitCode::from(code));

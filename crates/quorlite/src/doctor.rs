@@ -9,8 +9,9 @@ use std::process::ExitCode;
 
 use client::{is_expired_certificate_error, is_tls_error};
 use common::responses::activity::{Health, HealthReport, Problem};
+use common::secrets::hide_secrets;
 
-use crate::arguments::{ConnectionArguments, hide_secrets};
+use crate::arguments::ConnectionArguments;
 use crate::client::{ApiClient, ClientError, Member, OutgoingRequest, StatusCode};
 use crate::doctor::statistics::list_statistics_notes;
 use crate::output::text::replace_control_chars;
@@ -40,7 +41,7 @@ pub fn main(arguments: &DoctorArguments, args: &[String]) -> ExitCode {
     match fetch_and_print_report(arguments) {
         Ok(health) => ExitCode::from(health as u8),
         Err(error) => {
-            let _ = writeln!(io::stderr(), "Error: {}", hide_secrets(format!("{error:#}"), args));
+            let _ = writeln!(io::stderr(), "Error: {}", hide_secrets(&format!("{error:#}"), args));
             ExitCode::from(EXIT_UNKNOWN)
         }
     }

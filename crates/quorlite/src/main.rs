@@ -25,8 +25,9 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Subcommand as _};
+use common::secrets::hide_secrets;
 
-use crate::arguments::{UsageError, hide_secrets, is_url};
+use crate::arguments::{UsageError, is_url};
 use crate::command_line::{Command, describe_command_line, run_subcommand};
 use crate::shell::{ProgramName, ShellArguments};
 
@@ -53,7 +54,7 @@ fn main() -> ExitCode {
         _ => return shell::main(ProgramName::Quorlite, describe_command_line(), &args),
     };
     result.unwrap_or_else(|error| {
-        let _ = writeln!(io::stderr(), "Error: {}", hide_secrets(format!("{error:#}"), &args));
+        let _ = writeln!(io::stderr(), "Error: {}", hide_secrets(&format!("{error:#}"), &args));
         ExitCode::from(if error.is::<UsageError>() { 2 } else { 1 })
     })
 }

@@ -5,6 +5,7 @@
 //! deployments send the same file, the second INSERT fails and rolls back its request. For the same reason, it is
 //! always safe to run the command again after a crash or a lost connection.
 
+mod down;
 mod dry_run;
 mod files;
 mod missing_keys;
@@ -145,18 +146,20 @@ impl Migrator {
                 pending.push(migration);
             }
         }
+        if matches!(action, Action::Apply | Action::DryRun) {
+            // Reject an invalid file before applying the files that precede it.
+            for migration in &pending {
+                if !migration.statements()?.is_empty() {
+                    check_is_not_renamed(migration, &migrations, &history)?;
+                }
+            }
+        }
         match action {
             Action::Status => Ok(()),
             Action::Baseline(name) => self.record_baseline(&migrations, &history, name),
             Action::Apply | Action::DryRun if pending.is_empty() => self.print("no pending migrations"),
             Action::DryRun => self.dry_run(&pending),
-            Action::Apply => {
-                // Reject an invalid file before applying the files that precede it.
-                pending
-                    .iter()
-                    .try_for_each(|migration| migration.statements().map(drop))?;
-                pending.into_iter().try_for_each(|migration| self.apply(migration))
-            }
+            Action::Apply => pending.into_iter().try_for_each(|migration| self.apply(migration)),
         }
     }
 
@@ -236,7 +239,7 @@ impl Migrator {
             let row = history.get(&migration.name);
             let status = match row {
                 None => "pending",
-                Some(row) if row.checksum == migration.checksum => "applied",
+                Some(row) if migration.has_checksum(&row.checksum) => "applied",
                 Some(_) => "changed",
             };
             self.record(&migration.name, status, row, None)?;
@@ -291,10 +294,24 @@ fn explain_failed_request(migration: &Migration, error: anyhow::Error) -> anyhow
     anyhow::anyhow!("{name} was not applied: {error:#}; {advice}")
 }
 
+/// Fails if the pending `migration` has the content of an applied file that is no longer among `migrations`.
+fn check_is_not_renamed(migration: &Migration, migrations: &[Migration], history: &History) -> anyhow::Result<()> {
+    for (name, row) in history {
+        if migration.has_checksum(&row.checksum) && migrations.iter().all(|other| other.name != *name) {
+            bail!(
+                "{} was already applied as {name} at {}; restore that name, or add a comment to the file if it must run again",
+                migration.path.display(),
+                row.applied_at
+            );
+        }
+    }
+    Ok(())
+}
+
 /// Returns whether `history` contains `migration`. Fails if the file has changed since it was applied.
 fn is_applied(migration: &Migration, history: &History) -> anyhow::Result<bool> {
     match history.get(&migration.name) {
-        Some(row) if row.checksum != migration.checksum => bail!(
+        Some(row) if !migration.has_checksum(&row.checksum) => bail!(
             "{} has changed since it was applied at {}; restore the original file, and make the change in a new \
              migration",
             migration.path.display(),

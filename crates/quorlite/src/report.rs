@@ -6,11 +6,12 @@ use std::process::ExitCode;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
+use common::secrets::hide_secrets;
 use serde::de::{DeserializeOwned, Error as _};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
-use crate::arguments::{ConnectionArguments, hide_secrets};
+use crate::arguments::ConnectionArguments;
 use crate::client::ApiClient;
 use crate::output::text::replace_control_chars;
 
@@ -117,7 +118,7 @@ impl CommonArguments {
         // `main` has rejected arguments that are not UTF-8.
         let args = Vec::from_iter(std::env::args_os().skip(1).filter_map(|arg| arg.into_string().ok()));
         // Each message already includes its cause.
-        let message = hide_secrets(error.to_string(), &args);
+        let message = hide_secrets(&error.to_string(), &args);
         let is_unknown = error.is::<OutcomeUnknown>();
         if self.json {
             let report = json!({"error": message, "is_outcome_unknown": is_unknown});

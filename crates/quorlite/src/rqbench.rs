@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 
 use clap::{CommandFactory as _, Parser};
 use client::{ClientSettings, ClientTlsOptions};
+use common::secrets::hide_secrets;
 
-use crate::arguments::{allow_boolean_value, hide_secrets, parse_endpoints};
+use crate::arguments::{allow_boolean_value, parse_endpoints};
 use crate::client::{ApiClient, ClientError, OutgoingRequest, Upload};
 
 /// Send the same statement repeatedly, one request at a time.
@@ -63,7 +64,7 @@ pub fn main(args: &[String]) -> anyhow::Result<ExitCode> {
     let arguments = match RqbenchArguments::try_parse_from(args) {
         Ok(arguments) => arguments,
         Err(error) if error.use_stderr() => {
-            write!(io::stderr(), "{}", hide_secrets(error.to_string(), args))?;
+            write!(io::stderr(), "{}", hide_secrets(&error.to_string(), args))?;
             return Ok(ExitCode::from(2));
         }
         Err(help) => help.exit(),

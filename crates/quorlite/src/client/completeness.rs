@@ -13,6 +13,7 @@ use std::io::{self, BufReader, Read, Write};
 
 use common::sqlite_header::{self, HEADER_BYTES};
 use flate2::read::MultiGzDecoder;
+use sql_syntax::ScriptScanner;
 
 use crate::client::error::ClientError;
 
@@ -73,7 +74,7 @@ fn check_uncompressed_backup(mut backup: impl Read) -> io::Result<()> {
     if !head.starts_with(sqlite_header::MAGIC) {
         let mut scanner = DumpScanner::default();
         io::copy(&mut backup, &mut scanner)?;
-        if scanner.context != Context::Statement || scanner.tail != DUMP_END {
+        if !scanner.script.is_in_statement() || scanner.tail != DUMP_END {
             return Err(io::Error::other(
                 "it is neither a SQLite file nor a SQL dump that ends with COMMIT",
             ));
@@ -97,46 +98,14 @@ fn read_head(backup: &mut impl Read) -> io::Result<Vec<u8>> {
 /// Tracks how a SQL dump ends, in constant memory. A string or a comment can contain the text of the last statement.
 #[derive(Default)]
 struct DumpScanner {
-    context: Context,
+    script: ScriptScanner,
     /// The last bytes, up to the length of [`DUMP_END`].
     tail: Vec<u8>,
 }
 
-/// The lexical context of a position in SQL text.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
-enum Context {
-    #[default]
-    Statement,
-    AfterMinus,
-    AfterSlash,
-    /// In a string, a quoted identifier or a line comment, which ends with the given byte. A doubled quote ends one
-    /// string and starts another.
-    Until(u8),
-    BlockComment,
-    BlockCommentAfterStar,
-}
-
-impl Context {
-    fn advance(self, byte: u8) -> Self {
-        match (self, byte) {
-            (Self::Until(end), _) if byte == end => Self::Statement,
-            (Self::Until(_), _) => self,
-            (Self::BlockCommentAfterStar, b'/') => Self::Statement,
-            (Self::BlockComment | Self::BlockCommentAfterStar, b'*') => Self::BlockCommentAfterStar,
-            (Self::BlockComment | Self::BlockCommentAfterStar, _) | (Self::AfterSlash, b'*') => Self::BlockComment,
-            (Self::AfterMinus, b'-') => Self::Until(b'\n'),
-            (_, b'-') => Self::AfterMinus,
-            (_, b'/') => Self::AfterSlash,
-            (_, b'\'' | b'"' | b'`') => Self::Until(byte),
-            (_, b'[') => Self::Until(b']'),
-            _ => Self::Statement,
-        }
-    }
-}
-
 impl Write for DumpScanner {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.context = bytes.iter().copied().fold(self.context, Context::advance);
+        self.script.push(bytes).map_err(io::Error::other)?;
         self.tail.extend_from_slice(bytes);
         self.tail.drain(..self.tail.len().saturating_sub(DUMP_END.len()));
         Ok(bytes.len())

@@ -1,7 +1,7 @@
 //! Request bodies, in memory or streamed from a file, and the progress bar for long transfers.
 
 use std::fs::File;
-use std::io::{self, IsTerminal as _, Read, Write as _};
+use std::io::{self, BufReader, Cursor, IsTerminal as _, Read, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,6 +10,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use common::text::{TextReader, UTF_8};
 use futures_util::stream;
 use http_body_util::StreamBody;
 use hyper::body::Frame;
@@ -29,8 +30,19 @@ enum BodySource {
     Bytes(Bytes),
     File {
         path: PathBuf,
-        suffix: &'static str,
+        format: FileFormat,
         counter: Arc<ProgressCounter>,
+    },
+}
+
+/// The format of a file that is uploaded.
+#[derive(Clone)]
+pub enum FileFormat {
+    Sqlite,
+    /// SQL text, which is sent as UTF-8 between `prefix` and `suffix`.
+    Sql {
+        prefix: String,
+        suffix: String,
     },
 }
 
@@ -51,19 +63,16 @@ impl Upload {
         }
     }
 
-    /// Creates a body that streams the file at `path`, followed by `suffix`. The number of bytes read from the file is
-    /// reported to `counter`.
-    pub fn file(
-        path: &Path,
-        content_type: &'static str,
-        suffix: &'static str,
-        counter: &Arc<ProgressCounter>,
-    ) -> Upload {
+    /// Creates a body that streams the file at `path`. The number of bytes that have been sent is reported to `counter`.
+    pub fn file(path: &Path, format: FileFormat, counter: &Arc<ProgressCounter>) -> Upload {
         Upload {
-            content_type,
+            content_type: match format {
+                FileFormat::Sqlite => "application/octet-stream",
+                FileFormat::Sql { .. } => "text/plain",
+            },
             source: BodySource::File {
                 path: path.to_owned(),
-                suffix,
+                format,
                 counter: Arc::clone(counter),
             },
         }
@@ -71,21 +80,27 @@ impl Upload {
 
     /// Opens the body for one send attempt.
     pub(super) fn open(&self) -> Result<reqwest::Body, ClientError> {
-        let (path, suffix, counter) = match &self.source {
+        let (path, format, counter) = match &self.source {
             BodySource::Bytes(bytes) => return Ok(reqwest::Body::from(bytes.clone())),
-            BodySource::File { path, suffix, counter } => (path, *suffix, Arc::clone(counter)),
+            BodySource::File { path, format, counter } => (path, format.clone(), Arc::clone(counter)),
         };
         counter.reset();
         let file = File::open(path).map_err(ClientError::file(path))?;
-        let suffix = (!suffix.is_empty()).then(|| Ok(Bytes::from_static(suffix.as_bytes())));
-        let chunks = std::iter::from_fn(move || read_chunk(&file, &counter).transpose()).chain(suffix);
+        let mut body: Box<dyn Read + Send + Sync> = match format {
+            FileFormat::Sqlite => Box::new(file),
+            FileFormat::Sql { prefix, suffix } => {
+                let text = TextReader::new(BufReader::new(file), UTF_8);
+                Box::new(Cursor::new(prefix).chain(text).chain(Cursor::new(suffix)))
+            }
+        };
+        let chunks = std::iter::from_fn(move || read_chunk(&mut body, &counter).transpose());
         let frames = chunks.map(|chunk: io::Result<Bytes>| chunk.map(Frame::data));
         Ok(reqwest::Body::wrap(StreamBody::new(stream::iter(frames))))
     }
 }
 
 /// Reads the next chunk of `file`, and adds its length to `counter`. Returns `None` at the end of the file.
-fn read_chunk(file: &File, counter: &ProgressCounter) -> io::Result<Option<Bytes>> {
+fn read_chunk(file: &mut impl Read, counter: &ProgressCounter) -> io::Result<Option<Bytes>> {
     let mut chunk = Vec::with_capacity(CHUNK_BYTES);
     let count = file.take(CHUNK_BYTES as u64).read_to_end(&mut chunk)?;
     counter.add(count as u64);

@@ -141,7 +141,7 @@ enum HorizontalRule {
 impl TableRenderer {
     fn escape_cell(&self, text: &str) -> String {
         match self.style {
-            BorderStyle::Markdown => replace_control_chars(text).replace('|', "\\|"),
+            BorderStyle::Markdown => escape_markdown(&replace_control_chars(text)),
             _ if self.screen.is_some() => replace_control_chars(text).into_owned(),
             _ => text.to_owned(),
         }
@@ -258,4 +258,19 @@ fn shrink_to_fit(widths: &mut [usize], available: usize) {
     for width in widths {
         *width = (*width).min(width_max);
     }
+}
+
+/// Escapes the characters that would start emphasis, code, a link, HTML or another cell.
+fn escape_markdown(text: &str) -> String {
+    let mut escaped = String::new();
+    for (at, character) in text.char_indices() {
+        // An underscore inside a word, as in `user_id`, is never emphasis.
+        let is_in_word =
+            || text[..at].ends_with(char::is_alphanumeric) && text[at + 1..].starts_with(char::is_alphanumeric);
+        if "\\`*[]<>&~|".contains(character) || character == '_' && !is_in_word() {
+            escaped.push('\\');
+        }
+        escaped.push(character);
+    }
+    escaped
 }

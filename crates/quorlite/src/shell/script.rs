@@ -11,13 +11,15 @@
 
 use std::collections::VecDeque;
 use std::fs::File;
-use std::io::{self, BufRead as _, BufReader, IsTerminal as _};
+use std::io::{self, BufRead as _, BufReader, IsTerminal as _, Seek as _, SeekFrom};
 use std::os::fd::AsFd as _;
 use std::rc::Rc;
 
 use common::pg_dump;
+use common::text::{MalformedText, TextReader, UTF_8};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::retry_on_intr;
+use sql_syntax::{ScriptError, ScriptKind, ScriptScanner};
 
 use crate::client::ClientError;
 use crate::shell::session::{InputSource, Session, print_and_flush};
@@ -46,10 +48,12 @@ type CommandRunner = fn(&mut Session, &str) -> bool;
 ///
 /// # Errors
 ///
-/// Fails if the script cannot be read or is not UTF-8, if stdout is closed, or if the user presses Ctrl-C.
+/// Fails if the script cannot be read or is malformed, if stdout is closed, or if the user presses Ctrl-C.
 pub fn run(session: &mut Session, mut reader: LineReader, run_if_command: CommandRunner) -> Result<(), ClientError> {
     let outer = session.location.take();
-    let result = run_statements(session, &mut reader, run_if_command);
+    let result = reader
+        .check_ahead()
+        .and_then(|()| run_statements(session, &mut reader, run_if_command));
     session.location = outer;
     // If the script stopped with an error, its remaining statements did not run. Unless the user is typing in a
     // terminal, abort the session so that the exit code is 1, even if the only cause is a closed stdout.
@@ -113,10 +117,11 @@ fn run_sql_and_report_error(session: &mut Session, text: &str) -> Result<(), Cli
 
 /// Reads lines from a file or from standard input.
 pub struct LineReader {
-    input: BufReader<File>,
+    text: TextReader<BufReader<File>>,
+    scanner: ScriptScanner,
     path: Rc<str>,
     lookahead: VecDeque<String>,
-    /// Number of lines read from `input`, including the lines that are buffered in `lookahead`.
+    /// Number of lines read from `text`, including the lines that are buffered in `lookahead`.
     line_count: usize,
 }
 
@@ -124,7 +129,8 @@ impl LineReader {
     /// Creates a reader for `file`. Error messages refer to it as `path`.
     pub fn new(file: File, path: &str) -> LineReader {
         LineReader {
-            input: BufReader::new(file),
+            text: TextReader::new(BufReader::new(file), UTF_8),
+            scanner: ScriptScanner::default(),
             path: path.into(),
             lookahead: VecDeque::new(),
             line_count: 0,
@@ -140,11 +146,24 @@ impl LineReader {
         ))
     }
 
-    /// Returns the next line without its line feed, or `None` at the end of the input.
+    /// Checks a regular file to its end, so that no part of a malformed script runs. A pipe can only be checked as it is read.
+    fn check_ahead(&self) -> Result<(), ClientError> {
+        let mut file = self.text.input.get_ref();
+        if !file.metadata().is_ok_and(|metadata| metadata.is_file()) {
+            return Ok(());
+        }
+        let to_error = |error| ClientError::file(&*self.path)(error);
+        let start = file.stream_position().map_err(to_error)?;
+        let mut ahead = LineReader::new(file.try_clone().map_err(to_error)?, &self.path);
+        while ahead.read_line()?.is_some() {}
+        file.seek(SeekFrom::Start(start)).map(drop).map_err(to_error)
+    }
+
+    /// Returns the next line without its LF or CR LF, or `None` at the end of the input.
     ///
     /// # Errors
     ///
-    /// Fails if the input cannot be read, or if the line is not UTF-8.
+    /// Fails if the input cannot be read, if the line is malformed, or if the input ends inside a comment.
     pub fn next_line(&mut self) -> Result<Option<String>, ClientError> {
         match self.lookahead.pop_front() {
             Some(line) => Ok(Some(line)),
@@ -177,10 +196,10 @@ impl LineReader {
 
     /// Waits up to [`LOOKAHEAD_TIMEOUT`] for more input, and returns whether a read would succeed without blocking.
     fn wait_until_readable(&self) -> Result<bool, ClientError> {
-        if !self.input.buffer().is_empty() {
+        if !self.text.buffer().is_empty() {
             return Ok(true);
         }
-        let mut files = [PollFd::new(self.input.get_ref(), PollFlags::IN)];
+        let mut files = [PollFd::new(self.text.input.get_ref(), PollFlags::IN)];
         match retry_on_intr(|| poll(&mut files, Some(&LOOKAHEAD_TIMEOUT))) {
             Ok(count) => Ok(count > 0),
             Err(error) => Err(ClientError::file(&*self.path)(error.into())),
@@ -189,7 +208,7 @@ impl LineReader {
 
     fn read_line(&mut self) -> Result<Option<String>, ClientError> {
         if self.line_count == 0 {
-            match self.input.fill_buf() {
+            match self.text.input.fill_buf() {
                 // A terminal reports the end of the input only once.
                 Ok([]) => return Ok(None),
                 Ok(head) if pg_dump::is_dump(head) => return Err(ClientError::PgDump((*self.path).into())),
@@ -197,23 +216,22 @@ impl LineReader {
                 Ok(_) | Err(_) => {}
             }
         }
-        let mut bytes = Vec::new();
-        let count = self.input.read_until(b'\n', &mut bytes);
-        if count.map_err(ClientError::file(&*self.path))? == 0 {
-            return Ok(None);
+        let path = &self.path;
+        let to_error = |ScriptError { line, problem }| ClientError::Usage(format!("{path}:{line}: {problem}"));
+        let mut line = String::new();
+        let count = self.text.read_line(&mut line).map_err(|error| match error.downcast() {
+            Ok(MalformedText { line, encoding }) => ClientError::Usage(format!(
+                "{path}:{line}: invalid {}; save the script as UTF-8, and write binary data as x'…' literals",
+                encoding.name()
+            )),
+            Err(error) => ClientError::file(&**path)(error),
+        })?;
+        if count == 0 {
+            return self.scanner.finish(ScriptKind::Script).map(|()| None).map_err(to_error);
         }
         self.line_count += 1;
-        bytes.pop_if(|last| *last == b'\n');
-        let Ok(mut line) = String::from_utf8(bytes) else {
-            return Err(ClientError::Usage(format!(
-                "{}:{}: invalid UTF-8; convert the script with iconv, or write binary data as x'…' literals",
-                self.path, self.line_count
-            )));
-        };
-        // Remove the byte order mark that some Windows editors write at the start of a file. SQLite also ignores it.
-        if self.line_count == 1 && line.starts_with('\u{feff}') {
-            line.remove(0);
-        }
-        Ok(Some(line))
+        self.scanner.push(line.as_bytes()).map_err(to_error)?;
+        // As in sqlite3, CR LF becomes LF even inside a string.
+        Ok(line.lines().next().map(str::to_owned))
     }
 }

@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use crate::client::completeness::read_complete_backup;
 use crate::client::files::{DEFAULT_MODE, InputFile, download_to_file, write_atomically};
-use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
+use crate::client::upload::{FileFormat, ProgressBar, ProgressCounter, ProgressUnit, Upload};
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout};
 use crate::output::OutputMode;
 use crate::output::display::DisplayOptions;
@@ -124,7 +124,7 @@ pub fn boot_node(session: &mut Session, argument: &str) -> Result<(), ClientErro
     session.client.fetch(&OutgoingRequest::get("status"))?;
     let counter = ProgressCounter::new(Some(length), ProgressUnit::Bytes);
     let progress = ProgressBar::show(&counter);
-    let upload = Upload::file(input.path(), "application/octet-stream", "", &counter);
+    let upload = Upload::file(input.path(), FileFormat::Sqlite, &counter);
     let request = OutgoingRequest::post("boot", upload)
         .with_timeout(RequestTimeout::None)
         .in_session(&session.transaction.headers);

@@ -43,7 +43,14 @@ pub struct LocalFile {
 
 impl LocalFile {
     pub fn read(path: &Path) -> Result<Self> {
-        let content = fs::read(path).with_context(|| format!("could not read {}", path.display()))?;
+        let mut content = fs::read(path);
+        // `quorlited setup` converts this file for systemd when it copies the file to the hosts.
+        if path.ends_with(Path::new("shared").join(FLAGS_FILE)) {
+            content = content
+                .and_then(|bytes| common::environment_file::decode(&bytes))
+                .map(String::into_bytes);
+        }
+        let content = content.with_context(|| format!("could not read {}", path.display()))?;
         let checksum = hex::encode(digest(&SHA256, &content));
         Ok(Self { content, checksum })
     }
@@ -53,7 +60,7 @@ impl LocalFile {
         let is_key = |line: &str| {
             line.starts_with("AGE-SECRET-KEY-") || line.starts_with("age1") || line.ends_with("PRIVATE KEY-----")
         };
-        String::from_utf8_lossy(&self.content).lines().any(is_key)
+        common::text::decode(&self.content).is_ok_and(|text| text.lines().any(is_key))
     }
 }
 
@@ -171,7 +178,7 @@ impl SetupDirectory {
 }
 
 fn read_optional_text(path: &Path) -> Result<Option<String>> {
-    match fs::read_to_string(path) {
+    match common::text::read_file(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         text => text
             .map(Some)

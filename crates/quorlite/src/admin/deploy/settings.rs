@@ -105,7 +105,7 @@ impl NodeSettings {
     /// Parses a backup configuration as a node with these variables would. Returns `None` if it is not a JSON object.
     pub fn parse_backup_fields(&self, content: &[u8]) -> Option<BackupFields> {
         let look_up = |name: &str| self.variables.get(name).cloned().unwrap_or_default();
-        let text = expand_variables_with(&String::from_utf8_lossy(content), look_up);
+        let text = expand_variables_with(&common::text::decode(content).ok()?, look_up);
         let mut fields: BackupFields = serde_json::from_str(&text).ok()?;
         if let Some(Value::Object(sub)) = fields.remove("sub") {
             fields.extend(sub.into_iter().map(|(name, value)| (format!("sub.{name}"), value)));
@@ -158,7 +158,7 @@ pub fn list_backup_risks(old: &BackupFields, new: &BackupFields) -> Vec<String> 
 /// Returns the entries of each user in a users file, or `None` if the file is invalid.
 pub fn parse_users(content: &[u8]) -> Option<BTreeMap<String, Vec<Value>>> {
     let mut users = BTreeMap::<String, Vec<Value>>::new();
-    for entry in serde_json::from_slice::<Vec<Value>>(content).ok()? {
+    for entry in serde_json::from_str::<Vec<Value>>(&common::text::decode(content).ok()?).ok()? {
         users
             .entry(entry["username"].as_str()?.to_owned())
             .or_default()
