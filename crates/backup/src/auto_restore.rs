@@ -15,6 +15,7 @@
 //! * If several nodes start loading, only one load takes effect. A restore entry is rejected once anything has been
 //!   written ([`LoadFormat::Restore`]).
 //! * A rejection is always fatal. A cluster that starts empty only adds another history to the repository.
+//! * Throttling is not absence. After it, only a location that is known to have no backup lets a node start empty.
 
 mod own_location;
 
@@ -62,7 +63,9 @@ use crate::operations::Backups;
 use crate::planner::{Goal, Plan};
 use crate::reports::{Progress, RestoreRequest};
 use crate::repository::{CHANGES_UNKNOWN_WARNING, Settings};
+use crate::storage::bucket::COLD_KIND;
 use crate::storage::mount::UNMOUNTED_KIND;
+use crate::storage::transport::RETRY_DURATION;
 use crate::target::{Selector, Target};
 use crate::timestamp::now_us;
 
@@ -175,7 +178,7 @@ impl Restore {
         if let Some(own) = &config.own_repository {
             own.destination.check_writable()?;
         }
-        match download_database(config, node).await {
+        match download_with_retries(config, node).await {
             Ok(fetched) => Ok(Some(Self {
                 config: config.clone(),
                 fetched: Some(fetched),
@@ -185,6 +188,10 @@ impl Restore {
                     (Error::OwnLocation(_), Some(own)) => own,
                     _ => &config.repository,
                 };
+                if !error.is_not_found() && failed.destination.was_throttled() {
+                    warn!("ignoring continue_on_failure because the storage is overloaded, and may contain a backup");
+                    return Err(error);
+                }
                 let marker = tokio::time::timeout(PROBE_TIMEOUT, failed.has_marker());
                 // The storage is reachable and has backups, so the cause is e.g. the timeout or a missing permission.
                 if !error.is_not_found() && matches!(marker.await, Ok(Ok(true))) {
@@ -357,7 +364,8 @@ impl Restore {
 
 /// Returns whether `error` means that the storage is absent or unreachable, as opposed to unusable.
 fn is_storage_failure(error: &Error) -> bool {
-    matches!(error, Error::Bucket { .. } | Error::OwnLocation(_)) || error.is_not_found()
+    let is_cold = error.bucket_kind() == Some(COLD_KIND);
+    (matches!(error, Error::Bucket { .. } | Error::OwnLocation(_)) && !is_cold) || error.is_not_found()
 }
 
 fn add_watchdog(node: &Node, task: &str) -> Watchdog {
@@ -372,6 +380,25 @@ fn read_error(error: io::Error) -> AttemptError {
 impl From<store::Error> for AttemptError {
     fn from(error: store::Error) -> Self {
         Self::Transient(error.into())
+    }
+}
+
+/// Repeats [`download_database`] after a transient failure, e.g. because the network is not up yet.
+async fn download_with_retries(config: &AutoRestore, node: &Node) -> Result<FetchedDatabase, Error> {
+    let retry_duration = config.timeout.unwrap_or(Duration::MAX).min(RETRY_DURATION);
+    let mut backoff = Backoff::new(POLL_INTERVAL, BACKOFF_MAX);
+    let mut failing_since = None;
+    loop {
+        match download_database(config, node).await {
+            Err(error)
+                if error.bucket_kind() == Some(ErrorKind::Other)
+                    && failing_since.get_or_insert_with(Instant::now).elapsed() < retry_duration =>
+            {
+                warn!(%error, "could not download the backup; retrying");
+            }
+            outcome => return outcome,
+        }
+        tokio::time::sleep(backoff.next_delay()).await;
     }
 }
 
@@ -593,6 +620,11 @@ pub(crate) async fn plan_restore(config: &AutoRestore) -> Result<Source<'_>, Err
         let heads = heads::list_heads(&reader.catalog);
         let lines = Vec::from_iter(heads.iter().map(|head| format!("\"history\": \"{}\"", head.id)));
         match rejection.reason {
+            RejectionReason::Empty if reader.catalog.is_export_cold => storage_error(
+                config,
+                COLD_KIND,
+                "the object is in an archive storage class".to_owned(),
+            ),
             RejectionReason::Empty => storage_error(config, ErrorKind::NotFound, rejection.message),
             RejectionReason::SeveralHeads | RejectionReason::NoMatch if !lines.is_empty() => Error::Invalid(format!(
                 "{rejection}; in the -auto-restore file, set {}",

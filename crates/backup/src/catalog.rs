@@ -55,6 +55,8 @@ pub(crate) struct Catalog {
     /// Sorted by timeline and first index.
     pub runs: Vec<Run>,
     pub export: Export,
+    /// Whether the file with the configured name cannot be downloaded, because it is in an archive storage class.
+    pub is_export_cold: bool,
     /// The first path that this release cannot parse.
     pub unknown: Option<String>,
     /// The database of the running node, unless it has never been written to.
@@ -229,6 +231,11 @@ impl Inventory {
                 }
             }
         }
+    }
+
+    /// See [`Catalog::is_export_cold`].
+    pub fn mark_export_cold(&mut self) {
+        self.catalog.is_export_cold = true;
     }
 
     /// Matches the files with the manifests. `export_hash` is the hash of the file with the configured name, if known.
@@ -429,9 +436,10 @@ impl Catalog {
     }
 
     /// Returns the hash of the only backup that has `bytes` bytes, if another file is unlikely to have that size by
-    /// chance. That holds for a large file that is compressed or encrypted, but not for a plain SQLite file.
+    /// chance. That holds for a large file that is compressed or encrypted, but not for a plain SQLite file. A small file
+    /// is downloaded instead, if that is possible.
     fn find_hash_by_size(&self, bytes: u64) -> Option<u128> {
-        if bytes < DISTINCTIVE_BYTES_MIN || bytes.is_multiple_of(PAGE_BYTES_MIN) {
+        if (bytes < DISTINCTIVE_BYTES_MIN && !self.is_export_cold) || bytes.is_multiple_of(PAGE_BYTES_MIN) {
             return None;
         }
         let mut same_size = self.backups.iter().filter(|backup| backup.bytes == bytes);
@@ -440,9 +448,10 @@ impl Catalog {
         if is_unique { first.known_hash() } else { None }
     }
 
-    /// Returns whether the file with the configured name has not been read, and cannot be the export of a backup.
+    /// Returns whether the file with the configured name has yet to be read, and cannot be the export of a backup.
     pub fn has_unknown_export(&self) -> bool {
-        matches!(self.export, Export::Unread(bytes) if !self.backups.iter().any(|backup| backup.bytes == bytes))
+        !self.is_export_cold
+            && matches!(self.export, Export::Unread(bytes) if !self.backups.iter().any(|backup| backup.bytes == bytes))
     }
 
     /// Returns the latest backup of which the file with the configured name is known to be a copy.

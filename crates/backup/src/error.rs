@@ -117,6 +117,23 @@ impl Error {
         Self::Invalid(format!("could not copy the database: {}", error.into()))
     }
 
+    /// Returns the kind of a failed request to a bucket.
+    pub(crate) fn bucket_kind(&self) -> Option<io::ErrorKind> {
+        match self {
+            Self::Bucket { cause, .. } => Some(cause.kind()),
+            Self::OwnLocation(error) => error.bucket_kind(),
+            _ => None,
+        }
+    }
+
+    /// Returns whether a bucket has rejected a request because of its permissions or its retention policy.
+    pub(crate) fn is_rejected_by_bucket(&self) -> bool {
+        matches!(
+            self.bucket_kind(),
+            Some(io::ErrorKind::PermissionDenied | io::ErrorKind::InvalidInput)
+        )
+    }
+
     /// Returns whether this error means that the object or file does not exist.
     pub(crate) fn is_not_found(&self) -> bool {
         matches!(self, Self::Bucket { cause, .. } | Self::File { cause, .. } if cause.kind() == io::ErrorKind::NotFound)

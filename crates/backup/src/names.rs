@@ -39,6 +39,9 @@ const TIME_FORMAT: &str = "%Y%m%dT%H%M%S%6f";
 const STAMP_FORMAT: &str = "%Y%m%d%H%M%S";
 const STAMP_LENGTH: usize = 14;
 
+/// Every timestamped name begins with one of these prefixes, which keep most other objects out of a listing.
+pub(crate) const STAMP_PREFIXES: [&str; 2] = ["19", "2"];
+
 /// The end of the year 9999, after which a time would need more digits.
 const TIME_MAX_US: i64 = 253_402_300_799_999_999;
 

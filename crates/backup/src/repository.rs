@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //!
-//! * Every object is immutable, except for the export under the configured name.
+//! * Every object is immutable, except for the export under the configured name. A bucket may enforce that.
 //! * A manifest is written after its file, and deleted before it.
 //! * A timestamped file without a manifest has a claim, unless another program stored it.
 
@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use futures_util::stream::BoxStream;
-use futures_util::{Stream, StreamExt, TryStreamExt, future};
+use futures_util::{Stream, StreamExt, TryStreamExt, future, stream};
 use parking_lot::Mutex;
 use protocol::time_zone::TimeZone;
 use serde::{Deserialize, Serialize};
@@ -26,11 +26,12 @@ use crate::download::download;
 use crate::error::Error;
 use crate::heads;
 use crate::names::{
-    Backup, DATA_DIR, LOG_DIR, Location, MANIFESTS_DIR, METADATA_BYTES_MAX, RECORDS_DIR, Record, Segment, Trust,
-    format_path, identify_release, parse_stamped_name,
+    Backup, DATA_DIR, LOG_DIR, Location, MANIFESTS_DIR, METADATA_BYTES_MAX, RECORDS_DIR, Record, STAMP_PREFIXES,
+    Segment, Trust, format_path, identify_release, parse_stamped_name,
 };
 use crate::retention::{Expired, Step};
 use crate::storage::Destination;
+use crate::storage::bucket::COLD_KIND;
 use crate::storage::object::{Chunks, Digest, ListedObject, single_chunk};
 use crate::timestamp::{format_rfc3339, now_us};
 
@@ -106,8 +107,15 @@ pub(crate) struct Repository {
     pub listed_segments: AtomicU64,
     /// Whether any listing was not in name order.
     has_unsorted_listing: AtomicBool,
-    /// The last known version of the file with the configured name, and its hash.
-    export: Mutex<Option<(ListedObject, u128)>>,
+    /// The last known version of the file with the configured name, and what its download has shown.
+    export: Mutex<Option<(ListedObject, ExportContent)>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum ExportContent {
+    Hash(u128),
+    /// See [`Catalog::is_export_cold`].
+    Cold,
 }
 
 impl Repository {
@@ -157,9 +165,13 @@ impl Repository {
         )
     }
 
-    /// Lists the files next to the repository.
-    pub async fn list_files(&self) -> Result<Vec<ListedObject>, Error> {
-        self.destination.list("", "").try_collect().await
+    /// Lists the timestamped files next to the repository. Other programs may keep any number of objects there.
+    async fn list_stamped_files(&self) -> Result<Vec<ListedObject>, Error> {
+        let is_own = |file: &ListedObject| parse_stamped_name(&file.name).is_some_and(|(_, name)| name == self.name());
+        let files = stream::iter(STAMP_PREFIXES)
+            .flat_map(|prefix| self.destination.list(prefix, ""))
+            .boxed();
+        files.try_filter(|file| future::ready(is_own(file))).try_collect().await
     }
 
     /// Reads the catalog. Does not download the file with the configured name, so it may be [`Export::Unread`].
@@ -187,9 +199,16 @@ impl Repository {
     async fn list_without_log(&self, corrupt: &CorruptObjects) -> Result<Catalog, Error> {
         let mut inventory = Inventory::new(self.name(), self.destination.describe(), now_us());
         let mut export_hash = None;
-        for file in self.list_files().await? {
+        if let Some(file) = self.find_export().await? {
             inventory.add_object("", &file.name, file.bytes);
-            export_hash = export_hash.or(self.find_export_hash(&file));
+            match self.find_export_content(&file) {
+                Some(ExportContent::Hash(hash)) => export_hash = Some(hash),
+                Some(ExportContent::Cold) => inventory.mark_export_cold(),
+                None => {}
+            }
+        }
+        for file in self.list_stamped_files().await? {
+            inventory.add_object("", &file.name, file.bytes);
         }
         for dir in [DATA_DIR, RECORDS_DIR, MANIFESTS_DIR] {
             let mut objects = self.list_dir(dir, "");
@@ -206,23 +225,28 @@ impl Repository {
         Ok(objects.iter().filter_map(|it| Record::parse(&it.name)).collect())
     }
 
-    fn find_export_hash(&self, file: &ListedObject) -> Option<u128> {
+    fn find_export_content(&self, file: &ListedObject) -> Option<ExportContent> {
         let known = self.export.lock();
-        known.as_ref().filter(|(known, _)| known == file).map(|(_, hash)| *hash)
+        known
+            .as_ref()
+            .filter(|(known, _)| known == file)
+            .map(|(_, content)| *content)
     }
 
     async fn find_export(&self) -> Result<Option<ListedObject>, Error> {
-        let files = self.list_files().await?;
-        Ok(files.into_iter().find(|file| file.name == self.name()))
+        self.destination.find(self.name()).await
     }
 
-    /// Downloads and hashes the file with the configured name, unless its hash is known.
+    /// Downloads and hashes the file with the configured name, unless its hash is known or it is in cold storage.
     pub async fn hash_export(&self) -> Result<(), Error> {
         if let Some(file) = self.find_export().await?
-            && self.find_export_hash(&file).is_none()
+            && !matches!(self.find_export_content(&file), Some(ExportContent::Hash(_)))
         {
-            let digest = self.destination.hash(self.name()).await?;
-            *self.export.lock() = Some((file, digest.to_prefix()));
+            let content = match self.destination.hash(self.name()).await {
+                Err(error) if error.bucket_kind() == Some(COLD_KIND) => ExportContent::Cold,
+                digest => ExportContent::Hash(digest?.to_prefix()),
+            };
+            *self.export.lock() = Some((file, content));
         }
         Ok(())
     }
@@ -251,7 +275,7 @@ impl Repository {
         let path = backup.file_path(name);
         self.destination.copy(&path, name, backup.bytes, &wrap).await?;
         let file = self.find_export().await?.filter(|file| file.bytes == backup.bytes);
-        *self.export.lock() = file.map(|file| (file, backup.hash));
+        *self.export.lock() = file.map(|file| (file, ExportContent::Hash(backup.hash)));
         Ok(())
     }
 
@@ -261,13 +285,17 @@ impl Repository {
 
     /// Stores an object with a fixed name, which shows to a reader that may not list that there is a repository.
     pub async fn put_marker(&self) -> Result<(), Error> {
-        self.put_version(&self.marker_path()).await
+        match self.destination.find(&self.marker_path()).await? {
+            Some(_) => Ok(()),
+            None => self.put_version(&self.marker_path()).await,
+        }
     }
 
     /// Returns whether the marker exists. S3 denies access to a missing object if the reader may not list.
     pub async fn has_marker(&self) -> Result<bool, Error> {
         match self.destination.get(&self.marker_path()).await {
             Ok(_) => Ok(true),
+            Err(error) if error.bucket_kind() == Some(COLD_KIND) => Ok(true),
             Err(Error::Bucket { cause, .. }) if cause.kind() == io::ErrorKind::PermissionDenied => Ok(false),
             Err(error) if error.is_not_found() => Ok(false),
             Err(error) => Err(error),
@@ -283,7 +311,7 @@ impl Repository {
         self.put_version(&record.path(self.name())).await
     }
 
-    /// Tries to delete `claim`. Retention deletes a leftover claim, and reports it if deletions are denied.
+    /// Tries to delete `claim`. Retention deletes a leftover claim.
     pub async fn release_claim(&self, claim: &Record) {
         self.destination.remove(&claim.path(self.name())).await.ok();
     }
@@ -314,9 +342,9 @@ impl Repository {
             Record::Claim { stamp, .. } if Some(record) != own => Some(stamp),
             _ => None,
         });
-        let files = self.list_files().await?;
+        let files = self.list_stamped_files().await?;
         let stored = files.iter().filter_map(|file| parse_stamped_name(&file.name));
-        let stored = stored.filter(|(_, name)| *name == self.name()).map(|(stamp, _)| stamp);
+        let stored = stored.map(|(stamp, _)| stamp);
         Ok(claimed.chain(stored).max().unwrap_or(0))
     }
 
@@ -452,6 +480,11 @@ impl Repository {
             match step {
                 Step::Claim(claim) => self.put_record(claim).await?,
                 Step::Remove(path) => self.destination.remove(path).await?,
+                // A write-once bucket keeps a new claim for its whole retention period, which does no harm.
+                Step::Release(claim) => match self.destination.remove(&claim.path(self.name())).await {
+                    Err(error) if error.is_rejected_by_bucket() => break,
+                    removed => removed?,
+                },
                 Step::RemoveSegments => {
                     let is_expired = |segment: &Segment| future::ready(expired.contains_segment(segment));
                     let segments = self.list_segments(0).try_filter(is_expired);

@@ -65,6 +65,8 @@ pub(crate) enum Step {
     Claim(Record),
     /// Delete the object with this path.
     Remove(String),
+    /// Delete this claim. If the bucket rejects that, the remaining steps are postponed.
+    Release(Record),
     /// Delete the segments that [`Expired::contains_segment`] accepts, in any order.
     RemoveSegments,
 }
@@ -294,6 +296,8 @@ impl Expired {
     pub fn list_steps(&self, catalog: &Catalog) -> Vec<Step> {
         let name = &catalog.name;
         let mut steps = Vec::new();
+        // A write-once bucket may still retain a claim when older objects have expired, so those come first.
+        let mut releases = Vec::new();
         for file in &self.incomplete {
             steps.push(Step::Remove(file.file_path(name)));
         }
@@ -301,7 +305,7 @@ impl Expired {
             if let Some(path) = &claim.unused_file {
                 steps.push(Step::Remove(path.clone()));
             }
-            steps.push(Step::Remove(claim.record.path(name)));
+            releases.push(Step::Release(claim.record));
         }
         for backup in &self.backups {
             let claim = backup.deletion_claim();
@@ -310,9 +314,7 @@ impl Expired {
             }
             steps.push(Step::Remove(backup.manifest_path(name)));
             steps.push(Step::Remove(backup.file_path(name)));
-            if let Some(claim) = claim {
-                steps.push(Step::Remove(claim.path(name)));
-            }
+            releases.extend(claim.map(Step::Release));
         }
         for run in &catalog.runs {
             let first_entry = Segment {
@@ -324,6 +326,7 @@ impl Expired {
                 break;
             }
         }
+        steps.extend(releases);
         for record in &self.records {
             steps.push(Step::Remove(record.path(name)));
         }

@@ -8,7 +8,8 @@
 //!
 //! Invariant: if an upload is interrupted, any existing object or file with the same name remains unchanged.
 
-mod bucket;
+mod aws;
+pub(crate) mod bucket;
 mod credentials;
 pub(crate) mod directory;
 pub(crate) mod encryption;
@@ -17,8 +18,10 @@ pub(crate) mod mount;
 pub(crate) mod object;
 mod object_bucket;
 pub(crate) mod server_encryption;
+pub(crate) mod transport;
 
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use std::{fmt, io};
@@ -37,6 +40,7 @@ use crate::storage::encryption::EncryptionKey;
 use crate::storage::google::GoogleBucket;
 use crate::storage::object::{Chunks, Digest, ListedObject, single_chunk};
 use crate::storage::object_bucket::ObjectBucket;
+use crate::storage::transport::Transport;
 
 /// The slowest upload that is not reported as making no progress.
 const UPLOAD_BYTES_PER_SECOND_MIN: u64 = 200_000;
@@ -47,6 +51,7 @@ const UNSENT_BYTES_MAX: u64 = 3 * PART_BYTES_MIN as u64;
 /// A backup location and its encryption keys. Object names are relative to the directory of the backup.
 pub(crate) struct Destination {
     storage: Storage,
+    transport: Transport,
     /// The part of the object path before the backup name, e.g. `backups/` for `backups/db.sqlite`. It is empty or ends
     /// in `/`. It is always empty if the destination is a local directory.
     prefix: String,
@@ -74,8 +79,7 @@ enum Storage {
 impl Destination {
     /// Creates a destination from the `sub` object of a configuration file, which holds the settings of the storage
     /// backend. `kind` is the file's `type` field.
-    /// `timeout` limits the wait for a bucket's response and for each read of the response body, but not the total
-    /// download time.
+    /// `timeout` limits how long a request to a bucket may go without progress.
     #[expect(
         deprecated,
         reason = "rustls prefers a post-quantum provider, whose C code takes minutes to build"
@@ -83,11 +87,13 @@ impl Destination {
     pub fn new(kind: &str, sub: &ConfigObject, keys: Vec<EncryptionKey>, timeout: Duration) -> ConfigResult<Self> {
         // This fails only if a provider is already installed, and `ring` is the only provider in the build.
         let _ = rustls::crypto::ring::default_provider().install_default();
+        let was_throttled = Arc::default();
+        let transport = Transport { timeout, was_throttled };
         let storage = match kind {
             "file" => Storage::Directory(Directory::new(sub)?),
-            "gcs" => Storage::Google(GoogleBucket::new(sub, timeout)?),
-            "azure" => Storage::Object(ObjectBucket::open_azure(sub, timeout)?),
-            _ => Storage::Object(ObjectBucket::open_s3(sub, timeout)?),
+            "gcs" => Storage::Google(GoogleBucket::new(sub, &transport)?),
+            "azure" => Storage::Object(ObjectBucket::open_azure(sub, &transport)?),
+            _ => Storage::Object(ObjectBucket::open_s3(sub, &transport)?),
         };
         let (location, path) = match &storage {
             Storage::Directory(directory) => (directory.dir.display().to_string(), sub.required_string("name")?),
@@ -101,6 +107,7 @@ impl Destination {
         let (prefix, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
         Ok(Self {
             storage,
+            transport,
             prefix: prefix.to_owned(),
             name: name.to_owned(),
             location,
@@ -151,6 +158,11 @@ impl Destination {
         }
     }
 
+    /// Returns whether the bucket has ever throttled a request or reported an internal error, which shows that it exists.
+    pub fn was_throttled(&self) -> bool {
+        self.transport.was_throttled.load(Ordering::Relaxed)
+    }
+
     /// Describes the backup's location for messages, as a path or a URL.
     pub fn describe(&self) -> String {
         self.describe_object(&self.name)
@@ -192,19 +204,28 @@ impl Destination {
         ids.chain(self.keys.is_empty().then_some(0)).collect()
     }
 
-    /// Lists the objects in `dir` in name order, starting after `offset`, which is not the name of an object. `dir` is
-    /// empty or ends in `/`, and need not exist.
-    pub fn list(&self, dir: &str, offset: &str) -> BoxStream<'_, Result<ListedObject, Error>> {
-        let path = self.object_path(dir);
+    /// Lists the objects whose paths begin with `prefix` and have no further `/`, in name order. If `prefix` ends in `/`,
+    /// the listing can start after `offset`, which is not the name of an object.
+    pub fn list(&self, prefix: &str, offset: &str) -> BoxStream<'_, Result<ListedObject, Error>> {
+        let path = self.object_path(prefix);
         let objects = match &self.storage {
-            // Only the directory of the backup has subdirectories, which may contain anything.
-            Storage::Object(bucket) if dir.is_empty() => bucket.list_children(&path),
-            Storage::Object(bucket) => bucket.list_descendants(&path, offset),
+            Storage::Object(bucket) => bucket.list(&path, offset),
             Storage::Google(google) => google.list(&path, offset),
             Storage::Directory(directory) => directory.list(&path, offset),
         };
         let objects = objects.try_filter(move |object| future::ready(!is_folder_marker(object, &path)));
+        let dir = &prefix[..prefix.rfind('/').map_or(0, |slash| slash + 1)];
         objects.map_err(self.to_error("list", dir)).boxed()
+    }
+
+    /// Returns the listing's entry for the object called `name`.
+    pub async fn find(&self, name: &str) -> Result<Option<ListedObject>, Error> {
+        let mut prefix = name.to_owned();
+        if matches!(&self.storage, Storage::Object(bucket) if bucket.omits_exact_match) {
+            prefix.pop();
+        }
+        let is_match = |object: &ListedObject| future::ready(name.rsplit('/').next() == Some(&object.name));
+        self.list(&prefix, "").try_filter(is_match).try_next().await
     }
 
     /// Downloads the object called `name` without decrypting it.
@@ -240,7 +261,10 @@ impl Destination {
         bytes: u64,
         wrap: impl FnOnce(Chunks<'d>) -> Chunks<'d>,
     ) -> Result<(), Error> {
-        let can_copy = *self.can_copy.get_or_init(|| self.probe_copy()).await;
+        let can_copy = match self.storage {
+            Storage::Object(_) => *self.can_copy.get_or_init(|| self.probe_copy()).await,
+            Storage::Google(_) | Storage::Directory(_) => true,
+        };
         if can_copy && self.request_copy(name, copy_name).await == Some(bytes) {
             return Ok(());
         }
@@ -249,17 +273,18 @@ impl Destination {
 
     /// Makes the service copy an object. Returns the size of the copy, if that succeeds.
     async fn request_copy(&self, name: &str, copy_name: &str) -> Option<u64> {
-        let Storage::Object(bucket) = &self.storage else {
-            return None;
-        };
         let [from, to] = [name, copy_name].map(|name| self.object_path(name));
-        bucket.copy(&from, &to).await.ok()
+        match &self.storage {
+            Storage::Object(bucket) => bucket.copy(&from, &to).await.ok(),
+            Storage::Google(google) => google.copy(&from, &to).await.ok(),
+            Storage::Directory(_) => None,
+        }
     }
 
     /// Tests a copy on a small object, because a service that ignores the request's header stores an empty object.
     async fn probe_copy(&self) -> bool {
         let [original, copy] = ["original", "copy"].map(|name| format!("{}.archive/copy-test-{name}", self.name));
-        if !matches!(self.storage, Storage::Object(_)) || self.put_text(&original, "test").await.is_err() {
+        if self.put_text(&original, "test").await.is_err() {
             return false;
         }
         let bytes = self.request_copy(&original, &copy).await;
@@ -281,13 +306,26 @@ impl Destination {
             hasher.update(chunk);
             bytes += chunk.len() as u64;
         });
-        self.put_raw(name, body.boxed(), estimated_bytes).await?;
+        let put = self.put_raw(name, body.boxed(), estimated_bytes).await;
+        self.accept_if_stored(put, name, bytes).await?;
         Ok((bytes, Digest(hasher.finish())))
     }
 
     /// Uploads a small object without encrypting it.
     pub async fn put_text(&self, name: &str, text: &str) -> Result<(), Error> {
-        self.put_raw(name, single_chunk(text.to_owned()), 0).await
+        let put = self.put_raw(name, single_chunk(text.to_owned()), 0).await;
+        self.accept_if_stored(put, name, text.len() as u64).await
+    }
+
+    /// Ignores a rejected upload of an immutable object that already exists with its `bytes` bytes. If the response to an
+    /// upload is lost, a write-once bucket rejects every retry.
+    async fn accept_if_stored(&self, put: Result<(), Error>, name: &str, bytes: u64) -> Result<(), Error> {
+        if put.as_ref().is_err_and(Error::is_rejected_by_bucket)
+            && matches!(self.find(name).await, Ok(Some(object)) if object.bytes == bytes)
+        {
+            return Ok(());
+        }
+        put
     }
 
     /// Uploads an object. An existing object of that name is replaced only on success, so an error or cancellation
@@ -303,8 +341,8 @@ impl Destination {
         put.map_err(self.to_error("write", name))
     }
 
-    /// Returns how long a slow upload may go without reading from its body after it has read `bytes` bytes. The HTTP
-    /// clients do not report their progress within a request.
+    /// Returns how long a slow upload may go without reading from its body after it has read `bytes` bytes, which
+    /// wait in buffers until their part is sent.
     pub fn upload_pause_max(&self, bytes: u64) -> Duration {
         match self.directory() {
             Some(_) => Duration::ZERO,
@@ -337,7 +375,7 @@ impl fmt::Debug for Destination {
 /// Returns whether `object` only represents the listed folder `path`. Web consoles and tools such as rclone create an empty
 /// object for each folder. Depending on the backend, it is listed without a name, or with the folder's name.
 fn is_folder_marker(object: &ListedObject, path: &str) -> bool {
-    let folder = path.trim_end_matches('/').rsplit('/').next();
+    let folder = path.strip_suffix('/').and_then(|path| path.rsplit('/').next());
     object.bytes == 0 && (object.name.is_empty() || folder == Some(object.name.as_str()))
 }
 
@@ -353,4 +391,5 @@ fn read_object_path(sub: &ConfigObject, field: &str) -> ConfigResult<String> {
 mod tests {
     mod bucket;
     mod directory;
+    mod providers;
 }

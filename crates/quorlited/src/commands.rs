@@ -63,6 +63,8 @@ pub enum BackupCommand {
     Check {
         /// The -auto-backup or -auto-restore configuration file.
         file: PathBuf,
+        /// The node's data directory. With it, the test fails if a backup directory has lost its backups.
+        data_dir: Option<PathBuf>,
     },
     /// Generate a key for encrypted backups; set "key_file" in the backup configuration to its path.
     Key {
@@ -120,7 +122,9 @@ impl Command {
             }
             Self::Recover(arguments) => return block_on(recover::run(&arguments))?.map(|()| ExitCode::SUCCESS),
             Self::Restore(arguments) => return block_on(restore::run(arguments))?.map(|()| ExitCode::SUCCESS),
-            Self::Backup(BackupCommand::Check { file }) => format!("ok: {}", block_on(backup::check(&file))??),
+            Self::Backup(BackupCommand::Check { file, data_dir }) => {
+                format!("ok: {}", block_on(backup::check(&file, data_dir.as_deref()))??)
+            }
             Self::Backup(BackupCommand::Key { file }) => format!(
                 "ok: wrote a new key to {} (public key: {}). Store a copy in a safe place, because the backups cannot \
                  be decrypted without this file",

@@ -575,7 +575,7 @@ Set up a cluster:
 
 Prepare backups:
   backup key FILE                      generate a key for encrypted backups
-  backup check FILE                    test an -auto-backup or -auto-restore configuration
+  backup check FILE [DIR]              test an -auto-backup or -auto-restore configuration
 
 Check and recover data:
   check DIR                            check a stopped node's files for corruption

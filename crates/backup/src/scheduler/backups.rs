@@ -61,7 +61,7 @@ pub(super) struct BackupTaker<'s> {
     uploader: Uploader<'s>,
     /// When the cluster was formed.
     formed_at: SystemTime,
-    /// The [`Backup::content`] of this process's last scheduled or requested backup, in any term.
+    /// The [`Backup::content`] of the last backup that this process has stored or skipped, in any term.
     uploaded_content: &'s AtomicU64,
     schedule: Schedule,
     retry_at: Instant,
@@ -408,7 +408,7 @@ impl<'s> BackupTaker<'s> {
         if !is_published && self.export(latest).await? == Exported::Copied {
             self.count_upload(&latest).await?;
             self.remove_expired_objects().await;
-        } else if self.uploaded_content.load(Relaxed) == latest.content {
+        } else if self.uploaded_content.swap(latest.content, Relaxed) == latest.content {
             session.metrics.skipped_unchanged.inc();
         } else {
             session.metrics.skipped_already_stored.inc();
@@ -448,7 +448,15 @@ impl<'s> BackupTaker<'s> {
     async fn export(&self, backup: Backup) -> Result<Exported, Error> {
         let (catalog, _) = self.read_fresh_catalog().await?;
         if let Export::Unread(_) = catalog.export {
-            let reason = format!("another program is writing to {}", catalog.location);
+            let location = &catalog.location;
+            let reason = if catalog.is_export_cold {
+                format!(
+                    "could not replace {location}, because it is in an archive storage class and may be the only copy of \
+                     another database; move it, or set \"timestamp\": true"
+                )
+            } else {
+                format!("another program is writing to {location}")
+            };
             return Err(Error::Invalid(reason));
         }
         if catalog.export == Export::Hashed(backup.hash) {

@@ -61,7 +61,7 @@ pub(super) struct View {
     revision: Option<Revision>,
     /// The backups in the last listing, without the uploads since then.
     listed_backups: BTreeSet<Backup>,
-    /// Whether this session has stored the marker, which may have been lost.
+    /// Whether this session has found or stored the marker, which may have been lost.
     has_marker: bool,
     /// Whether anything has been uploaded since the last check for other histories.
     pub has_uploaded: bool,

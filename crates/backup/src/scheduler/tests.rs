@@ -1,5 +1,7 @@
 //! Tests the scheduler and the restores together, with real nodes and a test bucket with fault injection.
 
+mod providers;
+
 use std::time::{Duration, SystemTime};
 
 use common::responses::recovery::{Listing, RestoreReport, SearchReport};
@@ -575,7 +577,10 @@ async fn unchanged_content_is_uploaded_once_across_restarts_and_only_the_latest_
     let skipped = metrics.skipped_unchanged.get();
     fixture.wait_until(|| metrics.skipped_unchanged.get() > skipped).await;
     fixture.restart(FREQUENT).await;
-    fixture.wait_until(|| metrics.skipped_already_stored.get() > 1).await;
+    fixture.wait_until(|| metrics.skipped_already_stored.get() > 0).await;
+    let skipped = metrics.skipped_unchanged.get();
+    fixture.wait_until(|| metrics.skipped_unchanged.get() > skipped).await;
+    assert_eq!(metrics.skipped_already_stored.get(), 1);
     assert_eq!(metrics.uploads_ok.get(), 1);
     // A setting is part of the content.
     let foreign_keys = Some(true);
@@ -1207,7 +1212,7 @@ async fn auto_restore_treats_its_unreadable_location_like_an_unreachable_source(
 async fn unsorted_listings_fail_the_check_and_are_a_problem() {
     let fixture = Fixture::start(CONTINUOUS).await;
     fixture.bucket.reverse_listings();
-    let error = crate::check(fixture.config.path()).await.unwrap_err().to_string();
+    let error = crate::check(fixture.config.path(), None).await.unwrap_err().to_string();
     assert!(error.contains("not sorted by name"), "{error}");
     assert_eq!(fixture.find_objects(".check-"), [""; 0]);
     fixture.write_and_archive("CREATE TABLE t(v)").await;

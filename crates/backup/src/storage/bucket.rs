@@ -3,17 +3,12 @@
 //! A failed request is an [`io::Error`]. Its kind is [`ErrorKind::Other`] exactly if a retry may succeed.
 
 use std::io::{self, ErrorKind};
-use std::time::Duration;
 
 /// Minimum part size of a multipart upload. Parts are buffered in memory, and S3 rejects parts smaller than 5 MiB.
 pub(super) const PART_BYTES_MIN: usize = 8 * 1024 * 1024;
 
-/// Maximum number of retries after a transient request failure. If an upload still fails, the whole backup is attempted
-/// again later.
-pub(super) const REQUEST_RETRIES_MAX: usize = 3;
-
-/// Timeout for connecting to a bucket.
-pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The kind of the error for an object that must be restored from an archive storage class before it can be read.
+pub(crate) const COLD_KIND: ErrorKind = ErrorKind::Unsupported;
 
 /// Parts of the URLs at which `object_store` requests the machine's credentials if it finds no others.
 const METADATA_SERVICES: [&str; 4] = [
@@ -40,6 +35,10 @@ pub(super) fn invalid_config_message(error: impl std::error::Error + 'static) ->
 /// Returns the error for a response with the HTTP status `status`, or 0 if the status is unknown.
 pub(super) fn response_error(status: u16, message: &str) -> io::Error {
     let (kind, hint) = match status {
+        _ if message.contains("InvalidObjectState") || message.contains("BlobArchived") => (
+            COLD_KIND,
+            "the object is in an archive storage class; restore it to another class with your provider's tools",
+        ),
         401 | 403 => (
             ErrorKind::PermissionDenied,
             "access denied; check the credentials and their permissions on this bucket",
@@ -69,6 +68,7 @@ pub(super) fn client_error(error: object_store::Error) -> io::Error {
         object_store::Error::Unauthenticated { .. } => 401,
         object_store::Error::PermissionDenied { .. } => 403,
         object_store::Error::NotFound { .. } => 404,
+        object_store::Error::AlreadyExists { .. } => 409,
         // A failed listing is always a generic error, and `object_store` does not export the type that has its status.
         _ if text.contains("status code: 401") => 401,
         _ if text.contains("status code: 403") => 403,

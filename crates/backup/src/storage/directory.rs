@@ -22,6 +22,9 @@ use crate::storage::object::{Chunks, ListedObject, Objects, Page, paginate, sing
 /// The file that describes the latest backup, as in rqlite.
 const METADATA_FILE: &str = "METADATA.json";
 
+/// The files that rqlite keeps next to its backups. A file system may ignore their case.
+const RESERVED_NAMES: [&str; 3] = [METADATA_FILE, "METADATA.json.tmp", ".touch"];
+
 /// A listing page has one object for each this many bytes of the memory limit, up to [`PAGE_SIZE_MAX`]. Pages are large,
 /// because each page reads the whole directory.
 const MEMORY_BYTES_PER_LISTED_OBJECT: usize = 1024;
@@ -54,9 +57,13 @@ impl Directory {
         if !dir.is_absolute() {
             return Err("`dir` must be an absolute path".to_owned());
         }
-        if name.contains(['/', '\\']) || name.contains("..") || name == METADATA_FILE {
+        let is_reserved = RESERVED_NAMES
+            .iter()
+            .any(|reserved| name.eq_ignore_ascii_case(reserved));
+        if name.contains(['/', '\\']) || name.contains("..") || is_reserved {
             return Err(format!(
-                "`name` must be a plain file name: it must not contain slashes or \"..\", and must not be {METADATA_FILE}"
+                "`name` must be a plain file name: it must not contain slashes or \"..\", and must not be one of {}",
+                RESERVED_NAMES.join(", ")
             ));
         }
         let mount = Arc::new(MountCheck::new(dir.join(format!("{name}.archive"))));
@@ -92,13 +99,15 @@ impl Directory {
         builder.prefix(".").suffix(TEMP_SUFFIX).tempfile_in(&self.dir)
     }
 
-    pub(super) fn list(&self, dir: &str, offset: &str) -> Objects<'static> {
-        let dir = self.dir.join(dir);
+    /// See [`super::Destination::list`].
+    pub(super) fn list(&self, prefix: &str, offset: &str) -> Objects<'static> {
+        let (dir, start) = prefix.rsplit_once('/').unwrap_or(("", prefix));
+        let (dir, start) = (self.dir.join(dir), start.to_owned());
         let count = (memory::limit() / MEMORY_BYTES_PER_LISTED_OBJECT).clamp(1, PAGE_SIZE_MAX);
         let mount = self.mount.clone();
         paginate(offset.to_owned(), move |after| {
-            let (dir, mount) = (dir.clone(), mount.clone());
-            run_blocking(move || mount.check().and_then(|_| list_page(&dir, &after, count, 3)))
+            let (dir, start, mount) = (dir.clone(), start.clone(), mount.clone());
+            run_blocking(move || mount.check().and_then(|_| list_page(&dir, &start, &after, count, 3)))
         })
     }
 
@@ -136,9 +145,9 @@ impl Directory {
     }
 }
 
-/// Returns the first `count` files in `dir` whose names sort after `after`. Starts over if a file vanishes, up to
-/// `attempts` times in total.
-pub(super) fn list_page(dir: &Path, after: &str, count: usize, attempts: u32) -> io::Result<Page> {
+/// Returns the first `count` files in `dir` whose names begin with `start` and sort after `after`. Starts over if a file
+/// vanishes, up to `attempts` times in total.
+pub(super) fn list_page(dir: &Path, start: &str, after: &str, count: usize, attempts: u32) -> io::Result<Page> {
     let entries = match fs::read_dir(dir) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Page::default()),
         entries => entries?,
@@ -146,7 +155,7 @@ pub(super) fn list_page(dir: &Path, after: &str, count: usize, attempts: u32) ->
     let mut names = BinaryHeap::<String>::new();
     for entry in entries {
         let name = entry?.file_name().to_string_lossy().into_owned();
-        if name.as_str() <= after {
+        if name.as_str() <= after || !name.starts_with(start) {
             continue;
         }
         if names.len() < count {
@@ -167,7 +176,7 @@ pub(super) fn list_page(dir: &Path, after: &str, count: usize, attempts: u32) ->
             }),
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             // A compaction may have replaced the file with another file that this listing has missed.
-            Err(_) if attempts > 1 => return list_page(dir, after, count, attempts - 1),
+            Err(_) if attempts > 1 => return list_page(dir, start, after, count, attempts - 1),
             Err(_) => {}
         }
     }

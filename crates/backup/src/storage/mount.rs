@@ -97,6 +97,11 @@ impl MountCheck {
         }
     }
 
+    /// Keeps the attached state file unchanged, for a command that does not own the data directory.
+    pub fn detach_state_file(&self) {
+        *self.unwritten_file.lock() = None;
+    }
+
     fn remember(&self) {
         self.was_seen.store(true, Ordering::Relaxed);
         let mut file = self.unwritten_file.lock();

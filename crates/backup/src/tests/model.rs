@@ -489,6 +489,7 @@ impl World {
         match step {
             Step::Claim(claim) => self.put_record(claim),
             Step::Remove(path) => drop(self.objects.remove(path)),
+            Step::Release(claim) => drop(self.objects.remove(&claim.path(NAME))),
             Step::RemoveSegments => {
                 let segments = self.list_segments().map(|(segment, _)| segment);
                 let segments = Vec::from_iter(segments.filter(|segment| expired.contains_segment(segment)));

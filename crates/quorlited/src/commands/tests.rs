@@ -61,7 +61,7 @@ fn options_take_one_or_two_dashes_and_appear_anywhere() {
             "restore --list --history c0ffee --from f",
             r#"list: true, since: None, history: Some("c0ffee")"#,
         ),
-        ("backup check f", r#"Check { file: "f" }"#),
+        ("backup check f", r#"Check { file: "f", data_dir: None }"#),
         ("cert d a b,c", r#"hosts: ["a", "b,c"]"#),
     ] {
         let parsed = parse(line).unwrap().unwrap();

@@ -168,7 +168,7 @@ async fn cluster_that_skipped_its_restore_does_not_overwrite_the_backup() {
     let good = stored.object();
     let files = ConfigFiles::new(&stored.bucket, r#""continue_on_failure": true,"#);
     let (_temp_dir, dir) = temp_data_dir();
-    stored.bucket.fail_reads(Some(503));
+    stored.bucket.fail_reads(Some(403));
     let node = TestServer::start(&dir, &files.args()).await;
     let written = node.post_text("/db/execute", r#"["CREATE TABLE t AS SELECT 1"]"#).await;
     assert!(!written.contains("error"), "{written}");

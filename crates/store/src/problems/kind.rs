@@ -189,7 +189,7 @@ problem_kinds! {
     }
     BackupFailing("backup_failing", Critical, 20) {
         "automatic backups are failing",
-        "run `quorlited backup check FILE` on this node's machine",
+        "run `quorlited backup check FILE DATA_DIR` on this node's machine",
         "docs/operations/backup-and-restore.md#automatic-backups",
     }
     BackupOverdue("backup_overdue", Critical, 0) {
@@ -199,7 +199,7 @@ problem_kinds! {
     }
     ArchiveFailing("archive_failing", Critical, 20) {
         "log archiving is failing",
-        "run `quorlited backup check FILE` on this node's machine",
+        "run `quorlited backup check FILE DATA_DIR` on this node's machine",
         "docs/reference/backups.md#the-log-archive",
     }
     ArchiveWaiting("archive_waiting", Critical, 10) {

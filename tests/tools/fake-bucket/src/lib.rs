@@ -1,7 +1,9 @@
 //! An in-memory S3 and Google Cloud Storage server for tests, with fault injection.
 //!
 //! The server is not part of release builds, and implements only the requests that backups use. `test_buckets.py`
-//! tests against real servers.
+//! tests against real servers. The rules that a provider enforces, and their sources, are in `rules.rs`.
+
+mod rules;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -16,6 +18,8 @@ use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
+
+use crate::rules::Rules;
 
 /// The name of the bucket.
 pub const BUCKET_NAME: &str = "nightly";
@@ -50,6 +54,9 @@ const RESPONSE_CHUNKS_MAX: u32 = 30;
 
 /// How often a hanging request checks whether [`Fault::Hang`] has been cleared.
 const HANG_POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// Maximum number of objects in one page of an S3 listing.
+const PAGE_OBJECTS_MAX: usize = 1000;
 
 /// A fault to inject into requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -109,11 +116,13 @@ struct State {
     denies_deletions: bool,
     reverses_listings: bool,
     lists_nothing_until_upload: bool,
+    lists_nothing: bool,
     /// If set, all requests for other paths, and all listings, are denied.
     only_allowed: Option<String>,
     /// Whether S3 copy requests work. Otherwise they store their empty body, as some services do.
     can_copy: bool,
     request_count: usize,
+    rules: Rules,
 }
 
 struct Request {
@@ -126,6 +135,10 @@ struct Request {
     /// The `Content-Range` or `Range` header.
     range: String,
     has_checksum: bool,
+    /// The `Authorization` header.
+    authorization: String,
+    /// The S3 encryption algorithm and key, or the Google key, that the request names.
+    encryption: String,
     /// The key of the object that an S3 request copies.
     copy_source: Option<String>,
     body: Vec<u8>,
@@ -236,6 +249,11 @@ impl TestBucket {
         lock_state(&self.state).lists_nothing_until_upload = true;
     }
 
+    /// Makes S3 listings empty, like those of an endpoint that takes a part of each key for the bucket's name.
+    pub fn list_nothing(&self) {
+        lock_state(&self.state).lists_nothing = true;
+    }
+
     /// Truncates the next `count` responses halfway.
     pub fn truncate_responses(&self, count: usize) {
         lock_state(&self.state).truncations = count;
@@ -317,6 +335,9 @@ async fn serve_connection(stream: TcpStream, state: &Mutex<State>) -> io::Result
             ),
             None => lock_state(state).handle_request(&request),
         };
+        if lock_state(state).rules.take_lost_response(&request) {
+            return Ok(());
+        }
         let response = response
             .with_header("ETag", "\"e\"")
             .with_header("Last-Modified", "Mon, 01 Jan 2024 00:00:00 GMT");
@@ -364,10 +385,21 @@ fn parse_request(request: http_wire::Request) -> Request {
         .iter()
         .map(|(name, value)| (name.to_ascii_lowercase(), value.to_owned()));
     let range = headers.get("content-range").or(headers.get("range"));
+    let query: BTreeMap<String, String> = pairs.map(pair).collect();
+    let encryption = [
+        headers.get("x-amz-server-side-encryption"),
+        headers.get("x-amz-server-side-encryption-aws-kms-key-id"),
+        query
+            .get("kmsKeyName")
+            .or(query.get("destinationKmsKeyName"))
+            .map(String::as_str),
+    ];
     Request {
+        encryption: Vec::from_iter(encryption.into_iter().flatten()).join(" "),
+        authorization: headers.get("authorization").unwrap_or_default().to_owned(),
         method,
         key: decode_percent_escapes(path.trim_start_matches('/').split_once('/').map_or("", |split| split.1)),
-        query: pairs.map(pair).collect(),
+        query,
         metadata: lowercase.filter(|(name, _)| name.contains("-meta-")).collect(),
         host: headers.get("host").unwrap_or_default().to_owned(),
         range: range.unwrap_or_default().to_owned(),
@@ -425,7 +457,10 @@ impl State {
     }
 
     fn handle_request(&mut self, request: &Request) -> Response {
-        if let Some(response) = self.handle_google_request(request) {
+        if let Some(response) = self
+            .enforce_rules(request)
+            .or_else(|| self.handle_google_request(request))
+        {
             return response;
         }
         if request.method == "PUT" {
@@ -516,11 +551,30 @@ impl State {
     }
 
     fn handle_list(&self, request: &Request) -> Response {
-        let mut objects = self.objects_under(request.query.get("prefix").map_or("", String::as_str));
-        let after = request.query.get("start-after");
+        let prefix = request.query.get("prefix").map_or("", String::as_str);
+        let mut objects = self.objects_under(prefix);
+        let after = request
+            .query
+            .get("continuation-token")
+            .or(request.query.get("start-after"));
         objects.retain(|(key, _)| after.is_none_or(|after| *key > after));
-        if self.lists_nothing_until_upload {
+        if self.lists_nothing_until_upload || self.lists_nothing {
             objects.clear();
+        }
+        let mut extra = String::new();
+        if objects.len() > PAGE_OBJECTS_MAX {
+            objects.truncate(PAGE_OBJECTS_MAX);
+            extra = format!(
+                "<NextContinuationToken>{}</NextContinuationToken>",
+                objects[PAGE_OBJECTS_MAX - 1].0
+            );
+        }
+        let folders = self
+            .objects
+            .keys()
+            .filter_map(|key| Some(key.strip_prefix(prefix)?.split_once('/')?.0));
+        for folder in BTreeSet::from_iter(folders) {
+            extra += &format!("<CommonPrefixes><Prefix>{prefix}{folder}/</Prefix></CommonPrefixes>");
         }
         if self.reverses_listings {
             objects.reverse();
@@ -533,7 +587,7 @@ impl State {
             )
         });
         let contents: String = contents.collect();
-        Response::new(200, format!("<ListBucketResult>{contents}</ListBucketResult>"))
+        Response::new(200, format!("<ListBucketResult>{contents}{extra}</ListBucketResult>"))
     }
 
     /// Returns the objects directly under `prefix`.
@@ -569,7 +623,10 @@ impl State {
                 names.retain(|(name, _)| start.is_none_or(|start| *name >= start));
                 let items: Vec<Value> = names
                     .iter()
-                    .map(|(name, _)| json!({"name": name, "updated": self.modified_time(name)}))
+                    .map(|(name, object)| {
+                        let size = object.bytes.len().to_string();
+                        json!({"name": name, "size": size, "updated": self.modified_time(name)})
+                    })
                     .collect();
                 Response::new(200, json!({"items": items}).to_string())
             }
@@ -586,12 +643,26 @@ impl State {
                     Response::new(200, json!({"name": name, "metadata": metadata}).to_string())
                 }
             },
+            ("POST", names) => self.handle_google_rewrite(names, request),
             ("DELETE", name) => {
                 self.objects.remove(name);
                 Response::new(204, "")
             }
             _ => Response::new(405, ""),
         })
+    }
+
+    /// Copies an object in two requests, as Google does for a large object.
+    fn handle_google_rewrite(&mut self, names: &str, request: &Request) -> Response {
+        let names = names.split_once("/rewriteTo/b/nightly/o/");
+        let (from, to) = names.expect("the request should name a source and a destination");
+        if !request.query.contains_key("rewriteToken") {
+            return Response::new(200, json!({"done": false, "rewriteToken": "half"}).to_string());
+        }
+        let object = self.objects[from].clone();
+        let resource = json!({"size": object.bytes.len().to_string()});
+        self.store_object(to.to_owned(), object);
+        Response::new(200, json!({"done": true, "resource": resource}).to_string())
     }
 
     fn handle_google_upload(&mut self, request: &Request) -> Response {
@@ -647,13 +718,17 @@ impl State {
             "upload range {range} starts after the end of the bytes received so far"
         );
         object.bytes.truncate(first);
-        object.bytes.extend_from_slice(&request.body);
-        if total == "*" {
-            assert!(
-                request.body.len().is_multiple_of(256 * 1024),
-                "every part except the last must be a multiple of 256 KiB"
-            );
-            return Response::new(308, "");
+        assert!(
+            total != "*" || request.body.len().is_multiple_of(256 * 1024),
+            "every part except the last must be a multiple of 256 KiB"
+        );
+        let persisted = self.rules.count_persisted_bytes(request.body.len());
+        object.bytes.extend_from_slice(&request.body[..persisted]);
+        if total == "*" || persisted < request.body.len() {
+            return match object.bytes.len() {
+                0 => Response::new(308, ""),
+                bytes => Response::new(308, "").with_header("Range", format!("bytes=0-{}", bytes - 1)),
+            };
         }
         assert_eq!(total, object.bytes.len().to_string());
         let (object, _) = self

@@ -14,7 +14,7 @@ use crate::storage::Destination;
 use crate::storage::bucket::client_error;
 use crate::storage::object::Chunks;
 
-fn try_open_destination(kind: &str, sub: &str, timeout: Duration) -> Result<Destination, String> {
+pub(super) fn try_open_destination(kind: &str, sub: &str, timeout: Duration) -> Result<Destination, String> {
     Destination::new(kind, &ConfigObject::parse(sub).unwrap(), Vec::new(), timeout)
 }
 
@@ -40,11 +40,15 @@ async fn pause_of_an_upload_is_limited_by_the_bytes_in_flight() {
 /// Returns a destination that accesses `server` through the Google Cloud Storage API, with the backup name
 /// `db/main.sqlite`.
 fn open_google_destination(server: &TestBucket, timeout: Duration) -> Destination {
+    open_google_with_fields(server, "", timeout)
+}
+
+pub(super) fn open_google_with_fields(server: &TestBucket, fields: &str, timeout: Duration) -> Destination {
     let key = tempfile::NamedTempFile::new().unwrap();
     let account = r#"{"client_email": "", "private_key": "", "disable_oauth": true}"#;
     std::fs::write(key.path(), account).unwrap();
     let sub = format!(
-        r#"{{"endpoint": "{}", "bucket": "{BUCKET_NAME}", "name": "db/main.sqlite", "credentials_path": "{}"}}"#,
+        r#"{{{fields} "endpoint": "{}", "bucket": "{BUCKET_NAME}", "name": "db/main.sqlite", "credentials_path": "{}"}}"#,
         server.url,
         key.path().display()
     );
@@ -252,7 +256,7 @@ async fn large_download_arrives_in_several_chunks() {
 
 /// Advances Tokio's paused clock no faster than real time, and lets the runtime handle I/O between steps. If the
 /// process stalls, the clock stalls too, so a timeout expires only if the peer really sends nothing.
-async fn run_clock_without_stalls() -> ! {
+pub(super) async fn run_clock_without_stalls() -> ! {
     let step = Duration::from_millis(10);
     loop {
         // Tokio does not advance a paused clock automatically while a blocking task is running.

@@ -62,7 +62,7 @@ async fn archive_objects_use_subdirectories() {
     assert_eq!(listed_names(directory.list("", "")).await, ["more"]);
     for count in 1..=3 {
         let dir = root.path().join("more");
-        let fetch_page = |after: String| std::future::ready(list_page(&dir, &after, count, 1));
+        let fetch_page = |after: String| std::future::ready(list_page(&dir, "", &after, count, 1));
         assert_eq!(listed_names(paginate(String::new(), fetch_page)).await, ["a", "b", "c"]);
     }
     let chunks: Vec<Bytes> = directory.get("more/a").unwrap().try_collect().await.unwrap();
