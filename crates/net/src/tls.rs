@@ -28,6 +28,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rustls::client::danger::ServerCertVerifier;
 use rustls::pki_types::ServerName;
 use rustls::{ClientConfig, ServerConfig};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -252,6 +253,16 @@ impl Connector {
             .connect(name, socket)
             .await
     }
+}
+
+/// Returns a verifier for the connections of another library. It requires a certificate for the dialed host from one of
+/// the `authorities`, or accepts any certificate if they are `None`.
+pub fn create_server_verifier(authorities: Option<TrustStore>) -> Arc<dyn ServerCertVerifier> {
+    Arc::new(PeerVerifier::new(
+        authorities.map(Arc::new),
+        None,
+        ListedExpiry::Enforced,
+    ))
 }
 
 /// Extracts the TLS server name from `address`.
