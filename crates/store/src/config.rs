@@ -86,6 +86,8 @@ pub struct Config {
     pub verify_range_bytes: u64,
     /// Interval at which the leader makes all nodes run VACUUM. Zero means never.
     pub vacuum_interval: Duration,
+    /// Interval at which the leader refreshes outdated planner statistics. Zero means never.
+    pub optimize_interval: Duration,
     /// Whether change capture is enabled in a cluster that this node bootstraps.
     pub captures_changes: bool,
     /// Retention time for captured changes.
@@ -155,6 +157,7 @@ impl Config {
             verify_interval: Duration::from_secs(24 * 3600),
             verify_range_bytes: 64 * 1024 * 1024,
             vacuum_interval: Duration::ZERO,
+            optimize_interval: Duration::ZERO,
             captures_changes: false,
             changes_age_max: Duration::from_secs(24 * 3600),
             changes_bytes_max: 1 << 30,

@@ -253,6 +253,21 @@ pub fn free_disk_bytes(dir: &Path) -> Option<u64> {
     Some(disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
+/// Returns the total size of the files below `dir`. Unreadable files count as empty.
+pub fn measure_directory_bytes(dir: &Path) -> u64 {
+    let Ok(entries) = std::fs::read_dir(dir) else {
+        return 0;
+    };
+    entries
+        .flatten()
+        .map(|entry| match entry.metadata() {
+            Ok(metadata) if metadata.is_dir() => measure_directory_bytes(&entry.path()),
+            Ok(metadata) => metadata.len(),
+            Err(_) => 0,
+        })
+        .sum()
+}
+
 /// The low-priority runtime for database transfers, started on first use.
 ///
 /// Copying and checksumming a gigabyte takes seconds of CPU time at both ends, which would delay client requests if it

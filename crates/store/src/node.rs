@@ -28,6 +28,7 @@ pub mod load;
 mod log_space;
 pub mod membership;
 mod open;
+pub mod optimizer;
 mod promotion;
 pub mod proposal_queue;
 mod read_metrics;
@@ -70,6 +71,7 @@ use crate::node::load::{LoadChecks, Loader};
 use crate::node::log_space::LogSpace;
 use crate::node::membership::Membership;
 use crate::node::open::OpenedNode;
+use crate::node::optimizer::Optimizer;
 use crate::node::proposal_queue::ProposalQueue;
 use crate::node::proposal_queue::proposer::Proposer;
 use crate::node::snapshots::Snapshots;
@@ -104,6 +106,7 @@ struct Inner {
     loader: Loader,
     archive: Archive,
     integrity: Integrity,
+    optimizer: Optimizer,
     change_capture: ChangeCapture,
     storage: Storage,
     monitor: Arc<Monitor>,
@@ -151,6 +154,11 @@ impl Node {
             ),
             archive: Archive::new(components, writer.clone()),
             integrity: Integrity::new(components, writer.clone(), handover.clone()),
+            optimizer: Optimizer {
+                reader: reader.clone(),
+                writer: writer.clone(),
+                runner: components.environment.runner,
+            },
             change_capture: ChangeCapture::new(components, writer.clone()),
             membership: Membership::new(components, opened.identity, handover.clone()),
             handover,
@@ -167,6 +175,7 @@ impl Node {
         let handles = TaskHandles {
             writer: inner.writer.clone(),
             handover: inner.handover.clone(),
+            optimizer: inner.optimizer.clone(),
             readiness: inner.monitor.readiness.clone(),
             change_capture: inner.change_capture.clone(),
             log_space: inner.storage.log_space.clone(),
@@ -259,6 +268,11 @@ impl Node {
     /// Returns the handle that transfers this node's leadership.
     pub fn handover(&self) -> &Handover {
         &self.inner.handover
+    }
+
+    /// Returns the handle that refreshes the planner statistics.
+    pub fn optimizer(&self) -> &Optimizer {
+        &self.inner.optimizer
     }
 
     /// Returns the handle that imports whole databases.

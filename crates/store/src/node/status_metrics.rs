@@ -32,6 +32,11 @@ fn report_cluster(status: &NodeStatus, scrape: &mut Scrape<'_>) {
         "1 if this node is the leader.",
         status.role == Role::Leader,
     );
+    scrape.gauge_family(
+        "quorlite_raft_role",
+        "Always 1; the label is Leader, Follower, Candidate or Shutdown.",
+        [([("role", format!("{:?}", status.role))], 1)],
+    );
     scrape.flag(
         "quorlite_raft_has_leader",
         "1 if this node knows which node is the leader.",

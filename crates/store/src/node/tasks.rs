@@ -14,8 +14,9 @@
 //!                       └─► write_limits      the voters' memory limits, and requests that crashed a leader
 //! ```
 //!
-//! `maintenance` observes this node several times per second, and `scheduled_vacuum` runs VACUUM.
-//! `evidence` stores the voters' floors and the leaders' histories. `cluster_version` finishes a rolling upgrade.
+//! `maintenance` observes this node several times per second. `scheduled_vacuum` runs VACUUM, and `scheduled_optimize`
+//! runs ANALYZE. `evidence` stores the voters' floors and the leaders' histories. `cluster_version` finishes a rolling
+//! upgrade.
 
 use std::sync::Arc;
 
@@ -27,6 +28,7 @@ use crate::node::changes::ChangeCapture;
 use crate::node::components::Components;
 use crate::node::handover::Handover;
 use crate::node::log_space::LogSpace;
+use crate::node::optimizer::Optimizer;
 use crate::node::readiness::Readiness;
 use crate::node::tasks::change_capture::CaptureMonitor;
 use crate::node::tasks::clocks::SkewMonitor;
@@ -37,6 +39,7 @@ use crate::node::tasks::extensions::ExtensionMonitor;
 use crate::node::tasks::maintenance::Maintenance;
 use crate::node::tasks::only_copy::OnlyCopyGuard;
 use crate::node::tasks::reports::ReportCollector;
+use crate::node::tasks::scheduled_optimize::ScheduledOptimize;
 use crate::node::tasks::scheduled_vacuum::ScheduledVacuum;
 use crate::node::tasks::spawner::Spawner;
 use crate::node::tasks::sqlite_versions::VersionMonitor;
@@ -64,6 +67,7 @@ mod progress;
 mod reports;
 mod retention;
 pub(crate) mod schedule;
+mod scheduled_optimize;
 mod scheduled_vacuum;
 mod spawner;
 mod sqlite_versions;
@@ -74,6 +78,7 @@ mod write_limits;
 pub(super) struct TaskHandles {
     pub writer: Writer,
     pub handover: Handover,
+    pub optimizer: Optimizer,
     pub readiness: Readiness,
     pub change_capture: ChangeCapture,
     pub log_space: Arc<LogSpace>,
@@ -102,6 +107,12 @@ pub(super) async fn start(components: &Components, handles: TaskHandles) {
     spawner.spawn("evidence", EvidenceWriter::new(components));
     if !components.config.vacuum_interval.is_zero() {
         spawner.spawn("scheduled-vacuum", ScheduledVacuum::new(components, writer.clone()));
+    }
+    if !components.config.optimize_interval.is_zero() {
+        spawner.spawn(
+            "scheduled-optimize",
+            ScheduledOptimize::new(components, handles.optimizer),
+        );
     }
 
     let collector = ReportCollector::new(components);

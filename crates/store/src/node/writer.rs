@@ -15,14 +15,14 @@ use memory::Reservation;
 use metrics::Histogram;
 use net::BoxFuture;
 use protocol::entry::{AbortTransaction, Author, ClusterSettings, Command, CommandAction, LoadFormat, SettingsChange};
-use protocol::request::{IdempotencyKey, KeyOrigin, RequestKind, Statement, WriteReply, WriteRequest};
+use protocol::request::{IdempotencyKey, KeyOrigin, OutcomeKind, RequestKind, Statement, WriteReply, WriteRequest};
 use tokio::sync::OnceCell;
 use tokio::task::JoinError;
 use tokio::time::{Instant, timeout_at};
 
 use crate::config::Config;
 use crate::environment::{Clock, Random};
-use crate::error::{Error, TransactionError};
+use crate::error::{DiscardedWrite, Error, TransactionError};
 use crate::executor::Executor;
 use crate::member::{Leadership, Peer};
 use crate::node::active_write::ActiveWrite;
@@ -132,6 +132,21 @@ impl Writer {
             ..WriteOptions::default()
         };
         Box::pin(async move { self.write_with_options(write, None, options, timeout).await.0 })
+    }
+
+    /// Like [`Self::write`], for one statement of the node's own. A failure of the statement is an error.
+    pub(super) async fn execute_sql(&self, sql: &str, timeout: Duration) -> Result<(), Error> {
+        let write = self.stamp(vec![Statement::new(sql)], RequestKind::Execute, false);
+        let reply = self.write(write, timeout).await?;
+        let outcome = reply.outcomes.into_iter().next().and_then(|outcome| outcome.kind);
+        let message = match (reply.error, outcome) {
+            (Some(failure), _) => failure.message,
+            (None, Some(OutcomeKind::Error(error))) => error.message,
+            (None, _) => return Ok(()),
+        };
+        Err(Error::Discarded(DiscardedWrite::Failed(format!(
+            "{sql} failed: {message}"
+        ))))
     }
 
     /// Like [`Self::write`], but takes the write's `author`, and scheduling `options` such as the execution timeout.

@@ -11,6 +11,12 @@ use tracing::warn;
 #[cfg(test)]
 mod tests;
 
+/// How often to check whether a scheduled statement, such as VACUUM, is due.
+pub(super) const SCHEDULE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// How long a scheduled statement may wait for other writes and for a quorum.
+pub(super) const SCHEDULED_STATEMENT_TIMEOUT: Duration = Duration::from_secs(3600);
+
 /// A persistent schedule for recurring work such as verification. The next run is due one interval after the last run,
 /// even across restarts.
 ///

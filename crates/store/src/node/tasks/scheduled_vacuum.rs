@@ -4,26 +4,18 @@
 //! regardless of who requested it. The schedule therefore survives leader changes and restarts.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use apply::ApplyStatus;
-use protocol::request::{OutcomeKind, RequestKind, Statement};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
 use crate::environment::Clock;
 use crate::member::Leadership;
 use crate::node::components::Components;
-use crate::node::tasks::schedule::PersistentSchedule;
+use crate::node::tasks::schedule::{PersistentSchedule, SCHEDULE_CHECK_INTERVAL, SCHEDULED_STATEMENT_TIMEOUT};
 use crate::node::tasks::spawner::Task;
 use crate::node::writer::Writer;
 use crate::raft::RaftNode;
-
-/// How often to check whether a scheduled VACUUM is due.
-const SCHEDULE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-
-/// How long a scheduled statement may wait for other writes and for a quorum.
-const SCHEDULED_STATEMENT_TIMEOUT: Duration = Duration::from_secs(3600);
 
 pub(super) struct ScheduledVacuum {
     raft_node: Arc<RaftNode>,
@@ -44,8 +36,8 @@ impl Task for ScheduledVacuum {
                 continue;
             }
             info!("running scheduled VACUUM");
-            if let Err(error) = execute(&self.writer, "VACUUM").await {
-                warn!(error, "scheduled VACUUM failed; retrying at the next interval");
+            if let Err(error) = self.writer.execute_sql("VACUUM", SCHEDULED_STATEMENT_TIMEOUT).await {
+                warn!(%error, "scheduled VACUUM failed; retrying at the next interval");
                 self.schedule.record_run(Some(Instant::now()), self.clock.now_us());
             }
         }
@@ -63,18 +55,5 @@ impl ScheduledVacuum {
             applier: components.state.applier.clone(),
             schedule: PersistentSchedule::open(&config.dir, "vacuumed", config.vacuum_interval, Instant::now(), now_us),
         }
-    }
-}
-
-/// Proposes `statement` as a write, and returns the error message if it fails.
-async fn execute(writer: &Writer, statement: &str) -> Result<(), String> {
-    let write = writer.stamp(vec![Statement::new(statement)], RequestKind::Execute, false);
-    let reply = writer.write(write, SCHEDULED_STATEMENT_TIMEOUT).await;
-    let reply = reply.map_err(|error| error.to_string())?;
-    let outcome = reply.outcomes.into_iter().next().and_then(|outcome| outcome.kind);
-    match (reply.error, outcome) {
-        (Some(failure), _) => Err(failure.message),
-        (None, Some(OutcomeKind::Error(error))) => Err(error.message),
-        (None, _) => Ok(()),
     }
 }
