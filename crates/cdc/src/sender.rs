@@ -66,6 +66,8 @@ struct SenderMetrics {
     dropped: Counter,
     delivered_bytes: Counter,
     retries: Counter,
+    failed_attempts: Counter,
+    sent_bytes: Counter,
 }
 
 impl SenderMetrics {
@@ -82,6 +84,14 @@ impl SenderMetrics {
                 "Total number of bytes delivered to the CDC endpoint.",
             ),
             retries: registry.counter("quorlite_cdc_retries_total", "Total number of CDC delivery retries."),
+            failed_attempts: registry.counter(
+                "quorlite_cdc_failed_attempts_total",
+                "Total number of failed attempts to deliver a CDC document.",
+            ),
+            sent_bytes: registry.counter(
+                "quorlite_cdc_sent_bytes_total",
+                "Total number of bytes in all attempts to deliver a CDC document.",
+            ),
         }
     }
 }
@@ -335,6 +345,8 @@ impl CdcSender {
             attempts += 1;
             let sent = self.delivery_watchdog.watch(self.send_once(&document)).await;
             cdc.set_error(sent.as_ref().err().cloned());
+            self.metrics.sent_bytes.inc_by(document.len() as u64);
+            self.metrics.failed_attempts.inc_by(u64::from(sent.is_err()));
             let Err(error) = sent else {
                 if attempts > 1 {
                     info!(attempts, "delivered row changes after retrying");

@@ -21,7 +21,6 @@
 pub mod cdc_status;
 pub mod endpoint;
 mod failure;
-mod history;
 pub mod json;
 mod libsql;
 mod live;
@@ -36,16 +35,17 @@ pub mod server;
 mod startup;
 mod stream_limits;
 
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant, SystemTime};
 
 use parking_lot::Mutex;
 use service::Ingress;
 use store::config::Config;
+use telemetry::history::History;
+use telemetry::otlp::Exporter;
 use tokio::sync::watch;
 
-use crate::history::MetricsHistory;
 use crate::live::LiveQueries;
 use crate::request_metrics::{RouteMetrics, SqlMetrics};
 
@@ -91,8 +91,8 @@ pub struct ApiOptions {
     pub is_in_kubernetes: bool,
     /// The name that clients display (`-cluster-name`).
     pub cluster_name: Option<String>,
-    /// The process's command-line arguments, with secrets removed.
-    pub command_line: Vec<String>,
+    /// Whether `-cdc-config` is set.
+    pub is_cdc_enabled: bool,
 }
 
 /// State shared by all endpoints. It is created before the store is opened.
@@ -108,8 +108,10 @@ pub struct ApiState {
     /// The monotonic time when the process started.
     pub started_at: Instant,
     last_backup: Mutex<Option<SystemTime>>,
-    /// Metric samples from the last 15 minutes, for the console's charts.
-    pub(crate) history: Arc<MetricsHistory>,
+    /// The samples that `/metrics/samples` returns.
+    pub history: Arc<History>,
+    /// The OTLP exporter, which `/status` describes if there is one.
+    pub otlp: OnceLock<Arc<Exporter>>,
     pub(crate) live_queries: LiveQueries,
     /// A change feed holds this lock while it reads a large backlog of changes. As a result, the feeds that are
     /// catching up use at most one CPU core in total.

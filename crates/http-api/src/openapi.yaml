@@ -1050,7 +1050,7 @@ paths:
   /debug/vars:
     get:
       tags: [diagnostics]
-      summary: Show rqlite-compatible counters
+      summary: Show the current readings
       operationId: vars
       parameters:
         - name: key
@@ -1058,7 +1058,7 @@ paths:
           schema: { type: string }
       responses:
         "200":
-          description: The command line, and by group the counters that tools for rqlite read. Each is an alias of a metric.
+          description: The current readings by group and name.
           content:
             application/json: { schema: { type: object } }
         "400": { $ref: "#/components/responses/BadRequest" }
@@ -1071,6 +1071,58 @@ paths:
       operationId: metrics
       responses:
         "200": { $ref: "#/components/responses/Text" }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+  /metrics/samples:
+    get:
+      tags: [diagnostics]
+      summary: Show this node's readings from the last 24 hours
+      operationId: metricSamples
+      parameters:
+        - { name: since, in: query, description: Return only later samples., schema: { type: string, format: date-time } }
+        - { name: at, in: query, description: Return only the newest sample that is not later., schema: { type: string, format: date-time } }
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200":
+          description: A sample for every 10 seconds of the last 30 minutes, and for every 2 minutes before, oldest first.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [cdc_enabled, collection_interval, id, start_time, time, values]
+                properties:
+                  cdc_enabled: { type: boolean }
+                  collection_interval: { type: string }
+                  id: { type: string }
+                  start_time: { type: string, format: date-time, description: When this process started. }
+                  time: { type: string, format: date-time }
+                  values:
+                    type: array
+                    items:
+                      type: object
+                      required: [timestamp, values]
+                      properties:
+                        timestamp: { type: string, format: date-time }
+                        values: { type: object, description: The available readings by group and name. }
+                        errors: { type: object, description: By group the reason why its readings are missing. }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "404": { $ref: "#/components/responses/Text" }
+        "503": { $ref: "#/components/responses/RetryLater" }
+  /metrics/metadata:
+    get:
+      tags: [diagnostics]
+      summary: Describe the readings
+      operationId: metricMetadata
+      parameters:
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200":
+          description: The `type`, `unit` and `description` of each reading, by group and name.
+          content:
+            application/json: { schema: { type: object } }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
@@ -1116,32 +1168,6 @@ paths:
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
         "500": { $ref: "#/components/responses/Text" }
-  /quorlite/metrics:
-    get:
-      tags: [diagnostics]
-      summary: Show metric samples from the last 15 minutes
-      operationId: metricSamples
-      parameters:
-        - $ref: "#/components/parameters/pretty"
-      responses:
-        "200":
-          description: Samples at 3-second intervals, oldest first.
-          content:
-            application/json:
-              schema:
-                type: object
-                required: [step_s, samples]
-                properties:
-                  step_s: { type: integer }
-                  samples:
-                    type: array
-                    items:
-                      type: object
-                      description: Values by series name and labels, exactly as they appear in /metrics.
-                      additionalProperties: { type: number }
-        "400": { $ref: "#/components/responses/BadRequest" }
-        "401": { $ref: "#/components/responses/Unauthorized" }
-        "405": { $ref: "#/components/responses/NotAllowed" }
   /quorlite/me:
     get:
       tags: [diagnostics]
@@ -1463,6 +1489,25 @@ paths:
         "405": { $ref: "#/components/responses/NotAllowed" }
         "409": { $ref: "#/components/responses/Text" }
         "413": { $ref: "#/components/responses/Text" }
+        "500": { $ref: "#/components/responses/Text" }
+        "503": { $ref: "#/components/responses/RetryLater" }
+  /db/optimize:
+    post:
+      tags: [cluster]
+      summary: Run ANALYZE on the tables whose planner statistics are outdated
+      operationId: optimize
+      parameters:
+        - { name: limit, in: query, description: Has no effect. Every row is examined., schema: { type: integer, minimum: 0, maximum: 2147483647 } }
+        - $ref: "#/components/parameters/timeout"
+      responses:
+        "200":
+          description: The number of tables that were analyzed.
+          content:
+            application/json:
+              schema: { type: object, required: [tables_optimized], properties: { tables_optimized: { type: integer } } }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
         "500": { $ref: "#/components/responses/Text" }
         "503": { $ref: "#/components/responses/RetryLater" }
   /quorlite/verify:

@@ -77,6 +77,7 @@ impl Startup {
             started: SystemTime::now(),
         });
         ingress.metrics.collect_from(&startup, Self::report_problems);
+        ingress.metrics.collect_from(&startup, Self::report_cdc_backlog);
         startup
     }
 
@@ -121,6 +122,20 @@ impl Startup {
             activity.problems.push(problem);
         }
         Ok(ClusterActivity::from_node(name, activity))
+    }
+
+    fn report_cdc_backlog(&self, scrape: &mut Scrape<'_>) {
+        let Some(backend) = self.backend().filter(|backend| backend.cdc_status.sink().is_some()) else {
+            return;
+        };
+        let changes = backend.service.node().change_capture().log();
+        if let Ok(count) = changes.count_after(changes.delivered()) {
+            scrape.gauge(
+                "quorlite_cdc_backlog_entries",
+                "Number of log entries whose row changes have not been delivered to the CDC endpoint.",
+                count,
+            );
+        }
     }
 
     fn report_problems(&self, scrape: &mut Scrape<'_>) {

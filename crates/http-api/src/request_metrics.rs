@@ -44,11 +44,19 @@ pub(crate) struct SqlMetrics {
     pub parse: Histogram,
     pub queued_writes: Counter,
     pub leader_not_found: Counter,
+    /// The path of each SQL endpoint, and the statements that it has received.
+    statements: [(&'static str, Counter); 3],
 }
 
 impl SqlMetrics {
     pub(crate) fn register(registry: &Registry) -> Self {
+        let statements = registry.counter_family(
+            "quorlite_http_statements_total",
+            "Total number of SQL strings received, by the path of their endpoint. Queued writes are not counted.",
+        );
+        let paths = ["/db/execute", "/db/query", "/db/request"];
         Self {
+            statements: paths.map(|path| (path, statements.with_labels(&[("path", path)]))),
             parse: register_write_stage(registry, "parse"),
             queued_writes: registry.counter(
                 "quorlite_http_queued_writes_total",
@@ -58,6 +66,12 @@ impl SqlMetrics {
                 "quorlite_http_leader_not_found_total",
                 "Total number of SQL requests to /db/* that failed because no leader was available.",
             ),
+        }
+    }
+
+    pub(crate) fn count_statements(&self, request_path: &str, count: usize) {
+        if let Some((_, statements)) = self.statements.iter().find(|(path, _)| request_path.starts_with(path)) {
+            statements.inc_by(count as u64);
         }
     }
 }

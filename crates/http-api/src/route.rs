@@ -22,7 +22,7 @@ use service::{AccessDenied, Authorization, Caller, CallerIdentity, NonLeaderPoli
 
 use crate::endpoint::{
     ApiRoute, HandlerResult, PathMatch, READYZ_PATH, RouteHandler, activity, changes, cluster, console, debug, dry_run,
-    membership, readiness, recovery, settings, sql, status, transaction, transfer,
+    membership, optimize, readiness, recovery, settings, sql, status, transaction, transfer,
 };
 use crate::libsql::{self, socket};
 use crate::logins::{OpenRequest, RequestLogin};
@@ -51,6 +51,7 @@ static ROUTES: &[&[ApiRoute]] = &[
     membership::ROUTES,
     cluster::ROUTES,
     settings::ROUTES,
+    optimize::ROUTES,
     status::ROUTES,
     debug::ROUTES,
     activity::ROUTES,

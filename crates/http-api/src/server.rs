@@ -34,12 +34,12 @@ use parking_lot::Mutex;
 use service::Ingress;
 use service::{TruncatedBody, VERSION};
 use store::member::Leadership;
+use telemetry::history::History;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::history::MetricsHistory;
 use crate::live::LiveQueries;
 use crate::logins::{ConnectionLogins, OpenRequest, PortLogins, RequestLogin, Stage, wait_for_stage};
 use crate::next_step::NEXT_STEP_HEADER;
@@ -196,7 +196,8 @@ impl ApiState {
     pub fn new(options: ApiOptions, ingress: Ingress) -> Self {
         let metrics = &ingress.metrics;
         Self {
-            history: Arc::new(MetricsHistory::new(metrics.clone())),
+            history: Arc::new(History::new(metrics.clone())),
+            otlp: Default::default(),
             route_metrics: RouteMetrics::register(metrics, route::list_paths()),
             sql_metrics: SqlMetrics::register(metrics),
             options,

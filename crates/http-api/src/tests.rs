@@ -51,7 +51,7 @@ pub fn test_api_options() -> ApiOptions {
         log_level: "WARN".to_owned(),
         is_in_kubernetes: false,
         cluster_name: None,
-        command_line: Vec::new(),
+        is_cdc_enabled: false,
     }
 }
 

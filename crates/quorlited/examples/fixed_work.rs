@@ -261,7 +261,7 @@ fn api_options(dir: &std::path::Path) -> ApiOptions {
         log_level: "WARN".to_owned(),
         is_in_kubernetes: false,
         cluster_name: None,
-        command_line: Vec::new(),
+        is_cdc_enabled: false,
     }
 }
 
@@ -282,7 +282,7 @@ fn service_options() -> service::ServiceOptions {
             stall_timeout: Duration::from_secs(30),
         },
         transaction_idle_timeout: Duration::from_secs(600),
-        slow_query_threshold: Duration::ZERO,
+        query_log: service::read::QueryLogOptions::default(),
         takes_auto_backups: false,
     }
 }

@@ -15,9 +15,11 @@ use service::{ReadLevel, queue, read};
 use store::config::ReapTimeouts;
 use store::foreign_keys_flag::ForeignKeysFlag;
 use store::{BuiltIn, LocalExtension};
+use telemetry::otlp::OtlpOptions;
 
 use crate::flags::{ALL_FLAGS, Flag, FlagSupport, FlagValue, ParsedArgs, default_value};
 
+mod query_log;
 #[cfg(test)]
 mod tests;
 
@@ -44,6 +46,8 @@ pub struct Config {
     pub auto_restore: Option<PathBuf>,
     /// The value of `-cdc-config`. Empty if CDC is disabled.
     pub cdc: String,
+    /// Settings for the OTLP export, if it is enabled.
+    pub otlp: Option<OtlpOptions>,
     /// The value of `-memory-limit` in bytes, or `None` if the limit is to be detected.
     pub memory_limit: Option<usize>,
     /// Graceful shutdown settings.
@@ -197,7 +201,11 @@ impl Config {
         Ok(Self {
             store: build_store_config(parsed, &dir, &identity)?,
             extension_paths: parsed.list("extensions-path").into_iter().map(PathBuf::from).collect(),
-            service: build_service_options(parsed, &identity),
+            service: build_service_options(
+                parsed,
+                &identity,
+                query_log::read_options(parsed).map_err(ConfigError::Invalid)?,
+            ),
             users_file: path_flag_value(parsed, "auth"),
             audit_log: path_flag_value(parsed, "audit-log"),
             memory_limit: usize::try_from(parsed.uint("memory-limit"))
@@ -231,6 +239,7 @@ impl Config {
                 discovery: build_discovery_options(parsed),
             },
             cdc: parsed.text("cdc-config"),
+            otlp: build_otlp_options(parsed),
             auto_backup: path_flag_value(parsed, "auto-backup"),
             auto_restore: path_flag_value(parsed, "auto-restore"),
             shutdown: ShutdownConfig {
@@ -321,7 +330,11 @@ fn parse_cluster_name(parsed: &ParsedArgs) -> Result<Option<String>, ConfigError
     Ok(Some(name))
 }
 
-fn build_service_options(parsed: &ParsedArgs, identity: &NodeIdentity) -> service::ServiceOptions {
+fn build_service_options(
+    parsed: &ParsedArgs,
+    identity: &NodeIdentity,
+    query_log: read::QueryLogOptions,
+) -> service::ServiceOptions {
     let scheme = if parsed.text("http-cert").is_empty() {
         "http"
     } else {
@@ -342,7 +355,7 @@ fn build_service_options(parsed: &ParsedArgs, identity: &NodeIdentity) -> servic
             stall_timeout: parsed.duration("http-stall-timeout"),
         },
         transaction_idle_timeout: parsed.duration("txn-idle-timeout"),
-        slow_query_threshold: parsed.duration("slow-query-threshold"),
+        query_log,
         takes_auto_backups: path_flag_value(parsed, "auto-backup").is_some(),
     }
 }
@@ -412,6 +425,7 @@ fn build_store_config(
     config.transactions.write_lock_idle_max = parsed.duration("txn-lock-idle-timeout");
     config.transactions.write_lock_hold_max = parsed.duration("txn-lock-timeout");
     config.vacuum_interval = parsed.duration("auto-vacuum-int");
+    config.optimize_interval = parsed.duration("auto-optimize-int");
     config.compresses_databases = parsed.bool("compress-snap-transport");
     config.stops_when_removed = parsed.bool("raft-remove-shutdown");
     Ok(config)
@@ -700,7 +714,19 @@ fn check_join_flags(parsed: &ParsedArgs) -> CheckResult {
     )
 }
 
-/// Validates the `-otlp-*` flags as rqlite does, even though they have no effect in Quorlite.
+/// Returns the settings of the OTLP export, or `None` if `-otlp-endpoint` is not set.
+fn build_otlp_options(parsed: &ParsedArgs) -> Option<OtlpOptions> {
+    let alias = parsed.explicit_value("otlp-interval").map(|_| "otlp-interval");
+    Some(OtlpOptions {
+        endpoint: Some(parsed.text("otlp-endpoint")).filter(|endpoint| !endpoint.is_empty())?,
+        interval: parsed.duration(alias.unwrap_or("otlp-metrics-interval")),
+        is_insecure: parsed.bool("otlp-insecure"),
+        skips_verification: parsed.bool("otlp-no-verify"),
+        ca: path_flag_value(parsed, "otlp-ca-cert"),
+        cert_and_key: path_flag_value(parsed, "otlp-cert").zip(path_flag_value(parsed, "otlp-key")),
+    })
+}
+
 fn check_otlp_flags(parsed: &ParsedArgs) -> CheckResult {
     let is_set = |name: &str| !parsed.text(name).is_empty();
     reject_if(
@@ -708,6 +734,11 @@ fn check_otlp_flags(parsed: &ParsedArgs) -> CheckResult {
         "-otlp-cert and -otlp-key must be given together",
     )?;
     let endpoint = parsed.text("otlp-endpoint");
+    // This check precedes the errors that quote the address.
+    reject_if(
+        endpoint.contains(['@', '?']),
+        "-otlp-endpoint must be host:port; put credentials in OTEL_EXPORTER_OTLP_HEADERS",
+    )?;
     let insecure = parsed.bool("otlp-insecure");
     let secure = parsed.bool("otlp-no-verify") || is_set("otlp-ca-cert") || is_set("otlp-cert");
     reject_if(
@@ -720,11 +751,18 @@ fn check_otlp_flags(parsed: &ParsedArgs) -> CheckResult {
         format!("-otlp-endpoint must be host:port without a scheme, not {endpoint}"),
     )?;
     let interval_ok = parsed.duration_ns("otlp-interval") > 0 && parsed.duration_ns("otlp-metrics-interval") > 0;
-    reject_if(!interval_ok, "-otlp-interval must be greater than 0")?;
+    reject_if(!interval_ok, "-otlp-metrics-interval must be greater than 0")?;
     reject_if(
         insecure && secure,
         "-otlp-insecure cannot be used with other OTLP TLS flags (-otlp-no-verify, -otlp-ca-cert or -otlp-cert)",
-    )
+    )?;
+    for path in ["otlp-ca-cert", "otlp-cert", "otlp-key"].map(|name| parsed.text(name)) {
+        reject_if(
+            !path.is_empty() && !Path::new(&path).exists(),
+            format!("{path} does not exist"),
+        )?;
+    }
+    Ok(())
 }
 
 fn check_discovery_flags(parsed: &ParsedArgs) -> CheckResult {

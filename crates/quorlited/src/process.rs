@@ -225,7 +225,7 @@ pub fn notify_systemd(state: ServiceState) {
 const REDACTED_PLACEHOLDER: &str = "(hidden)";
 
 /// Returns the process's command line, including the program name, with secrets redacted. Redaction is needed because
-/// the command line appears in the log and in `/debug/vars`, whose readers may not be authorized to see the secrets.
+/// the command line appears in the log, whose readers may not be authorized to see the secrets.
 /// Invalid UTF-8 is replaced with U+FFFD.
 pub fn redacted_command_line() -> Vec<String> {
     let args = std::env::args_os().map(|arg| arg.to_string_lossy().into_owned());

@@ -2,14 +2,16 @@
 //! before the store is open.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use auth::AccessControl;
 use memory::{ProcessMemory, Share};
 use metrics::{Registry, Scrape};
 use net::tls;
+use rustix::time::{ClockId, clock_gettime};
 use service::{VERSION, sqlite_version};
 use store::config::Config;
-use store::environment::free_disk_bytes;
+use store::environment::{free_disk_bytes, measure_directory_bytes};
 use store::supervisor::panic_counts;
 
 use crate::logging;
@@ -21,11 +23,17 @@ pub fn register(
     access: Arc<AccessControl>,
     tls_ports: Vec<(&'static str, tls::Acceptor)>,
 ) {
+    let started_at = Instant::now();
     registry.collect(move |scrape| {
         scrape.gauge_family(
             "quorlite_info",
             "Always 1; the labels contain the Quorlite and SQLite versions.",
             [([("version", VERSION), ("sqlite", sqlite_version())], 1)],
+        );
+        scrape.gauge(
+            "quorlite_uptime_seconds",
+            "Time in seconds since this process started.",
+            started_at.elapsed().as_secs_f64(),
         );
         report_process(scrape);
         report_memory_budget(scrape);
@@ -50,6 +58,17 @@ fn report_process(scrape: &mut Scrape<'_>) {
         "process_virtual_memory_bytes",
         "Virtual memory size in bytes.",
         memory.virtual_size,
+    );
+    scrape.gauge(
+        "quorlite_memory_used_bytes",
+        "Resident memory in bytes that is not backed by files, and therefore counts toward the memory limit.",
+        memory.anonymous,
+    );
+    let cpu_time = Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default();
+    scrape.counter(
+        "process_cpu_seconds_total",
+        "Total user and system CPU time in seconds.",
+        cpu_time.as_secs_f64(),
     );
     let open_files = std::fs::read_dir("/dev/fd").map_or(0, Iterator::count);
     scrape.gauge("process_open_fds", "Number of open file descriptors.", open_files);
@@ -94,8 +113,13 @@ fn report_memory_budget(scrape: &mut Scrape<'_>) {
     );
 }
 
-/// Reports the disk space for the data directory, unless the free space is unknown.
+/// Reports the size of the data directory, and its free disk space unless that is unknown.
 fn report_disk(store: &Config, scrape: &mut Scrape<'_>) {
+    scrape.gauge(
+        "quorlite_data_directory_bytes",
+        "Size of all files in the data directory in bytes.",
+        measure_directory_bytes(&store.dir),
+    );
     let Some(free) = free_disk_bytes(&store.dir) else {
         return;
     };

@@ -54,6 +54,7 @@ use store::member::Leadership;
 use store::node::{is_data_directory, reject_incompatible_dir};
 use store::supervisor::{restart_on_panic, stop_on_panic, wait_for_fatal_panic};
 use store::{Node, PageCacheBudget, StopCause, environment};
+use telemetry::otlp::Exporter;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -110,6 +111,8 @@ struct RunningServer {
     backups: Option<BackgroundTask>,
     /// The CDC delivery task, if CDC is enabled.
     cdc: Option<BackgroundTask>,
+    /// The task that exports metrics, if `-otlp-endpoint` is set.
+    otlp: Option<BackgroundTask>,
 }
 
 /// Runs the server until it receives a shutdown signal or fails. An error's message already includes its causes.
@@ -148,6 +151,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let access = Arc::new(load_access_control(&config, secrets.clone())?);
     let secret_file = SecretFile::open(&config.store.dir, secrets.clone()).map_err(error_with_causes)?;
     let metrics = metrics::Registry::default();
+    let exporter = create_exporter(&config, &metrics)?;
     let listeners = Listeners::bind(&mut config, &cluster_id, &secrets, fd_budget, &metrics).await?;
     process_metrics::register(
         &metrics,
@@ -159,6 +163,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let join_method = JoinMethod::from_config(&config)?;
     warn_if_open_to_network(&config, &listeners);
     let api = build_api_state(&config, &listeners, ingress.clone());
+    let otlp = start_telemetry(&config, &api, exporter);
     let (http_shutdown, stop) = server::shutdown_channel();
     let http = spawn_listener("HTTP listener", listeners.http.serve(Arc::clone(&api), stop));
 
@@ -223,6 +228,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let running = RunningServer {
         backups,
         cdc: cdc.map(|config| start_cdc(config, node.clone(), Arc::clone(&backend.cdc_status))),
+        otlp,
         node,
         service,
         api,
@@ -293,6 +299,24 @@ fn start_cdc(config: cdc::Config, node: Node, status: Arc<CdcStatus>) -> Backgro
     BackgroundTask::start("change data capture", move |stop| {
         cdc::CdcSender::new(config.clone(), node.clone(), Arc::clone(&status)).run(stop)
     })
+}
+
+/// Creates the OTLP exporter, if `-otlp-endpoint` is set.
+fn create_exporter(config: &Config, metrics: &metrics::Registry) -> Result<Option<Exporter>> {
+    let create = |options| Exporter::new(options, metrics, &config.store.name, VERSION);
+    let exporter = config.otlp.clone().map(create).transpose();
+    exporter.map_err(could_not("configure the OTLP export"))
+}
+
+/// Loads the metrics history, takes its first sample, and starts the task of `exporter`.
+fn start_telemetry(config: &Config, api: &ApiState, exporter: Option<Exporter>) -> Option<BackgroundTask> {
+    api.history.load(&config.store.dir, &config.store.name);
+    api.history.record_sample();
+    let exporter = Arc::new(exporter?);
+    api.otlp.get_or_init(|| Arc::clone(&exporter));
+    Some(BackgroundTask::start("OTLP export", move |stop| {
+        Arc::clone(&exporter).run(stop)
+    }))
 }
 
 /// Spawns a listener task. The server cannot work without its listeners, so a panic terminates the process.
@@ -518,11 +542,9 @@ impl RunningServer {
             cdc.stop(TASK_STOP_TIMEOUT).await.ok();
         }
         self.inter_node.abort();
-        close_store(
-            &self.node,
-            STORE_CLOSE_TIMEOUT.min(STORE_CLOSE_TIMEOUT_MIN + budget.remaining()),
-        )
-        .await;
+        self.api.history.save(&config.store.dir, &config.store.name);
+        let timeout = STORE_CLOSE_TIMEOUT.min(STORE_CLOSE_TIMEOUT_MIN + budget.remaining());
+        tokio::join!(stop_otlp(self.otlp, timeout), close_store(&self.node, timeout));
         if let Some(cause) = self.node.stop_cause() {
             return Err(convert_stop_cause(cause));
         }
@@ -623,6 +645,15 @@ async fn stop_backups(scheduler: BackgroundTask, service: &Service, budget: &Dra
             error = "timed out stopping automatic backups",
             "{UNARCHIVED_WRITES_WARNING}"
         );
+    }
+}
+
+/// Stops the OTLP exporter, which exports the metrics once more unless that takes longer than `timeout`.
+async fn stop_otlp(exporter: Option<BackgroundTask>, timeout: Duration) {
+    if let Some(exporter) = exporter
+        && exporter.stop(timeout).await.is_err()
+    {
+        warn!(after = ?timeout, "timed out exporting the final metrics");
     }
 }
 
@@ -841,7 +872,7 @@ fn build_api_state(config: &Config, listeners: &Listeners, ingress: Ingress) -> 
         log_level: config.log_level.clone(),
         cluster_name: config.cluster_name.clone(),
         is_in_kubernetes: config.is_in_kubernetes,
-        command_line: process::redacted_command_line(),
+        is_cdc_enabled: !config.cdc.is_empty(),
     };
     Arc::new(ApiState::new(options, ingress))
 }

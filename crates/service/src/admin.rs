@@ -15,8 +15,8 @@ use crate::backup_requests::AUTO_BACKUPS_OFF_MESSAGE;
 use crate::caller::{Caller, NonLeaderPolicy, Served, audit};
 use crate::error::{Error, FailureKind, RouteError};
 use crate::message::{
-    BackupPurpose, ChangeRoleRequest, ExpediteRequest, OperationMessage, RemoveNodeRequest, StepDownRequest,
-    TakeBackupRequest, VerifyRequest,
+    BackupPurpose, ChangeRoleRequest, ExpediteRequest, OperationMessage, OptimizeRequest, RemoveNodeRequest,
+    StepDownRequest, TakeBackupRequest, VerifyRequest,
 };
 use crate::operation::{Operation, Policy, Resend};
 use crate::service::Service;
@@ -55,6 +55,11 @@ impl Service {
     /// Starts a verification of all databases, and returns the index of its first log entry.
     pub async fn verify(&self, caller: &Caller) -> Result<Served<u64>, Error> {
         self.authorize_and_run(caller, VerifyRequest {}).await
+    }
+
+    /// Refreshes outdated planner statistics, and returns the number of tables that were analyzed.
+    pub async fn optimize(&self, caller: &Caller) -> Result<Served<u64>, Error> {
+        self.authorize_and_run(caller, OptimizeRequest {}).await
     }
 
     /// Makes the leader upload an automatic backup now, even if nothing has changed. Returns the backup's log index, or
@@ -218,6 +223,30 @@ impl Operation for VerifyRequest {
 
     fn audit_description(&self) -> Option<String> {
         Some("verify".to_owned())
+    }
+}
+
+impl Operation for OptimizeRequest {
+    type Response = u64;
+
+    fn policy(&self) -> Policy {
+        Policy::new("optimize", Permission::Optimize, Resend::Once)
+    }
+
+    async fn run(&mut self, service: &Service, caller: &Caller) -> Result<u64, RouteError> {
+        Ok(service.require_leader()?.optimizer().optimize(caller.timeout).await?)
+    }
+
+    fn take_message(&mut self) -> OperationMessage {
+        OperationMessage::Optimize(*self)
+    }
+
+    fn execution_time_max(&self, _: &Node) -> Duration {
+        Duration::MAX
+    }
+
+    fn audit_description(&self) -> Option<String> {
+        Some("optimize".to_owned())
     }
 }
 

@@ -69,6 +69,7 @@ impl Service {
             OperationMessage::Remove(operation) => Box::pin(context.run(operation)).await,
             OperationMessage::StepDown(operation) => Box::pin(context.run(operation)).await,
             OperationMessage::Verify(operation) => Box::pin(context.run(operation)).await,
+            OperationMessage::Optimize(operation) => Box::pin(context.run(operation)).await,
             OperationMessage::ChangeSettings(operation) => Box::pin(context.run(operation)).await,
             OperationMessage::SetWriteMode(operation) => Box::pin(context.run(operation)).await,
             OperationMessage::PauseStep(operation) => Box::pin(context.run(operation)).await,

@@ -19,7 +19,7 @@ use crate::error::{Error, RouteError};
 use crate::message::{ReadConsistency, SqlRequest};
 use crate::read;
 use crate::read::query::{ConfirmedRead, ExecutionPath, classify_execution_path, now};
-use crate::read::{Reads, ResultEncoder, SlowQueryLog};
+use crate::read::{Reads, ResultEncoder};
 use crate::revocation::PermissionWatch;
 
 /// How often a write whose permission was revoked is canceled again, because it could not be canceled yet.
@@ -75,11 +75,9 @@ impl SqlExecutor {
         };
         match result {
             Ok(reply) => {
-                let ns = reply.outcomes.iter().map(|outcome| outcome.elapsed_ns).sum();
-                let time = Duration::from_nanos(ns);
-                if self.reads.slow_queries.is_slow(time) {
-                    SlowQueryLog::log_in_background(&self.node, submitted.into_write().statements, time, caller.client);
-                }
+                let statements = || submitted.into_write().statements;
+                let query_log = &self.reads.query_log;
+                query_log.record_results(&self.node, statements, &reply.outcomes, caller.client);
                 Ok(reply)
             }
             Err(error) => {

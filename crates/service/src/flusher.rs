@@ -90,6 +90,7 @@ struct BatchOrigin {
 /// Proposes a batch, and sends the result to the clients that are waiting for it.
 async fn flush_batch(service: &Service, batch: Batch) {
     let queue = service.queue();
+    queue.flushed_statements.inc_by(batch.statements.len() as u64);
     let count = batch.requests.len();
     let origin = BatchOrigin {
         identity: batch.identity,
@@ -157,7 +158,7 @@ async fn retry_while_discarded(
             // retries left.
             _ => return to_failed_result(&error),
         };
-        log_retry(&error);
+        record_retry(service, &error);
         tokio::time::sleep(backoff.next_delay()).await;
         *retries += 1;
         attempt = propose_batch(service, statements, origin).await;
@@ -239,7 +240,7 @@ async fn propose_batch(
         if error.outcome() == WriteOutcome::Rejected {
             return Ok(to_failed_result(&earlier.final_error(error)));
         }
-        log_retry(&error);
+        record_retry(service, &error);
         earlier.record(error);
         tokio::time::sleep(RETRY_DELAY).await;
     }
@@ -256,7 +257,7 @@ async fn resolve_batch(
         match service.resolve_write(caller, key.clone()).await {
             Ok(Outcome::Executed(reply)) => return Some(reply_to_batch_result(reply, origin)),
             Ok(Outcome::NoEffect) => return None,
-            Err(error) if error.outcome() != WriteOutcome::Rejected => log_retry(&error),
+            Err(error) if error.outcome() != WriteOutcome::Rejected => record_retry(service, &error),
             Ok(Outcome::Undeterminable(_)) | Err(_) => {
                 let text = "the leader can no longer determine whether the write was applied or discarded";
                 return Some(to_failed_result(&Error::new(FailureKind::Unknown, text)));
@@ -266,8 +267,9 @@ async fn resolve_batch(
     }
 }
 
-/// Logs a failed attempt to propose a batch that will be retried.
-fn log_retry(error: &Error) {
+/// Counts and logs a failed attempt to propose a batch that will be retried.
+fn record_retry(service: &Service, error: &Error) {
+    service.queue().retries.inc();
     if error.outcome() == WriteOutcome::Unknown {
         warn!(%error, "outcome of queued writes is unknown; retrying with the same idempotency key");
         return;

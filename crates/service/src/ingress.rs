@@ -13,7 +13,7 @@ use metrics::Registry;
 
 use crate::per_user::PerUser;
 use crate::queue::{BatchReceiver, QueueOptions, WriteQueue};
-use crate::read::ReadLimits;
+use crate::read::{QueryLogOptions, ReadLimits};
 
 /// Configuration of a [`crate::Service`].
 #[derive(Clone, Debug)]
@@ -26,8 +26,8 @@ pub struct ServiceOptions {
     pub reads: ReadLimits,
     /// Idle timeout for open transactions.
     pub transaction_idle_timeout: Duration,
-    /// Execution time threshold for the slow query log; zero disables the log.
-    pub slow_query_threshold: Duration,
+    /// Which statements are logged.
+    pub query_log: QueryLogOptions,
     /// Whether this node takes automatic backups, and therefore serves [`crate::backup_requests`].
     pub takes_auto_backups: bool,
 }

@@ -28,7 +28,7 @@ pub struct ForwardedRequest {
     /// The operation to run; `None` if this release does not recognize it.
     #[prost(
         oneof = "OperationMessage",
-        tags = "1, 2, 3, 4, 5, 8, 10, 11, 13, 15, 16, 17, 18, 19, 30, 40, 41, 50, 51, 60"
+        tags = "1, 2, 3, 4, 5, 8, 10, 11, 13, 15, 16, 17, 18, 19, 30, 40, 41, 50, 51, 60, 70"
     )]
     pub operation: Option<OperationMessage>,
     /// The time that remains of the client's timeout, in milliseconds. Set by the forwarding node.
@@ -135,6 +135,9 @@ pub enum OperationMessage {
     /// Runs one step of a pause. The leader sends this operation to every member.
     #[prost(message, tag = "51")]
     PauseStep(PauseStepRequest),
+    /// Refreshes outdated planner statistics.
+    #[prost(message, tag = "70")]
+    Optimize(OptimizeRequest),
 }
 
 /// SQL statements and their execution options.
@@ -320,6 +323,10 @@ pub struct StepDownRequest {
 /// A request to run a consistency check; see [`OperationMessage::Verify`].
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct VerifyRequest {}
+
+/// A request to refresh outdated planner statistics; see [`OperationMessage::Optimize`].
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct OptimizeRequest {}
 
 /// A request to upload an automatic backup; see [`OperationMessage::TakeBackup`].
 #[derive(Clone, PartialEq, Eq, prost::Message)]

@@ -25,6 +25,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::caller::Caller;
 use crate::error::{Error, FailureKind};
 use crate::message::transaction::{BeginAttempt, is_read_only};
+use crate::read::QueryLog;
 use crate::revocation::{REAUTHORIZE_INTERVAL, reauthorize};
 
 /// Maximum number of finished transactions whose outcome is cached for client retries.
@@ -42,6 +43,7 @@ const REVOKED_REASON: &str = "it was aborted, because its credentials were revok
 pub struct Transactions {
     pub(crate) node: Node,
     access: Arc<AccessControl>,
+    pub(crate) query_log: QueryLog,
     pub(crate) idle_timeout: Duration,
     state: Mutex<TransactionTable>,
     /// Held while a transaction is admitted, so that two transactions cannot take the same free slot.
@@ -119,7 +121,12 @@ pub(crate) fn lost_error(reason: &str) -> Error {
 
 impl Transactions {
     /// Creates the empty transaction table of `node`. A transaction is aborted after being idle for `idle_timeout`.
-    pub(crate) fn new(node: Node, access: Arc<AccessControl>, idle_timeout: Duration) -> Arc<Self> {
+    pub(crate) fn new(
+        node: Node,
+        access: Arc<AccessControl>,
+        query_log: QueryLog,
+        idle_timeout: Duration,
+    ) -> Arc<Self> {
         let registry = node.metrics().clone();
         let outcomes = registry.counter_family(
             "quorlite_transactions_total",
@@ -128,6 +135,7 @@ impl Transactions {
         let transactions = Arc::new(Self {
             node,
             access,
+            query_log,
             idle_timeout,
             state: Mutex::default(),
             admission: Mutex::default(),

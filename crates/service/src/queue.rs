@@ -62,6 +62,8 @@ pub struct WriteQueue {
     accepted_requests: Counter,
     applied_batches: Counter,
     failed_batches: Counter,
+    pub(crate) flushed_statements: Counter,
+    pub(crate) retries: Counter,
 }
 
 /// What has happened to the queued requests. A *write* is a request that has statements, as opposed to one that only
@@ -121,6 +123,14 @@ impl WriteQueue {
             ),
             applied_batches: batch_outcomes.with_labels(&[("outcome", "applied")]),
             failed_batches: batch_outcomes.with_labels(&[("outcome", "failed")]),
+            flushed_statements: registry.counter(
+                "quorlite_queue_statements_total",
+                "Total number of statements that have left the write queue.",
+            ),
+            retries: registry.counter(
+                "quorlite_queue_retries_total",
+                "Total number of failed attempts to submit queued writes that were retried.",
+            ),
         });
         registry.collect_from(&queue, Self::report_metrics);
         let batches = BatchReceiver {

@@ -23,8 +23,8 @@ mod encoder;
 mod inspection;
 pub mod queries;
 pub(crate) mod query;
+mod query_log;
 mod remote;
-mod slow_log;
 mod spool;
 mod thread;
 
@@ -37,14 +37,16 @@ use store::{Node, ReadLength};
 
 use self::encoder::{result_too_large_error, total_value_bytes};
 use self::query::ConfirmedRead;
+use self::query_log::ReadEnds;
 use crate::body::ResponseBody;
 use crate::error::Error;
 
 pub use self::admission::{ReadLimits, Reads};
 pub use self::encoder::{CHUNK_BYTES, EncodeError, INLINE_BYTES_MAX, ResultEncoder, run_cpu_bound};
 pub(crate) use self::inspection::inspect;
+pub(crate) use self::query_log::QueryLog;
+pub use self::query_log::{QUERY_LOG_TARGET, QueryLogOptions};
 pub(crate) use self::remote::render;
-pub(crate) use self::slow_log::SlowQueryLog;
 pub(crate) use self::spool::ResultSpool;
 pub use self::spool::Spool;
 pub use self::thread::WAL_LIMIT_MESSAGE;
@@ -63,6 +65,7 @@ pub(crate) async fn run<E: ResultEncoder>(
     query.wait_for_pause(node, ReadLength::Inline).await;
     let mut inline_sink = SingleChunkSink {
         encoder: encoder(),
+        ends: reads.query_log.begin_read(),
         has_stopped: false,
     };
     let is_done = node
@@ -75,8 +78,12 @@ pub(crate) async fn run<E: ResultEncoder>(
         return Box::pin(thread::run(reads, node, query, encoder())).await;
     }
     let elapsed = query.caller.started_at.elapsed();
-    if reads.slow_queries.is_slow(elapsed) {
-        SlowQueryLog::log_in_background(node, query.statements, elapsed, query.caller.client);
+    let client = query.caller.client;
+    reads
+        .query_log
+        .record_read(&query.statements, &inline_sink.ends, client);
+    if reads.query_log.is_slow(elapsed) {
+        QueryLog::log_slow_in_background(node, query.statements, elapsed, client);
     }
     let end = ReadEnd {
         error: None,
@@ -93,6 +100,7 @@ pub(crate) async fn run<E: ResultEncoder>(
 /// A sink that stops a read as soon as its result exceeds one chunk.
 struct SingleChunkSink<E> {
     encoder: E,
+    ends: ReadEnds,
     has_stopped: bool,
 }
 
@@ -118,6 +126,7 @@ impl<E: ResultEncoder> RowSink for SingleChunkSink<E> {
     }
 
     fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
+        self.ends.push(&end, elapsed);
         self.encode(0, |encoder| encoder.end(end, elapsed))
     }
 }

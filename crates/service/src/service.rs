@@ -20,7 +20,7 @@ use crate::ingress::Ingress;
 use crate::open_transactions::Transactions;
 use crate::peers::Peers;
 use crate::queue::WriteQueue;
-use crate::read::{Reads, SlowQueryLog};
+use crate::read::Reads;
 use crate::revocation::PermissionWatch;
 
 /// The entry point for client operations on a node whose store is open. Cheap to clone.
@@ -59,15 +59,17 @@ impl Service {
     /// The number keeps this process's idempotency keys distinct from the keys used before a restart.
     pub fn new(ingress: Ingress, node: Node, peers: Arc<dyn Peers>, boot_id: u64) -> Self {
         let options = &ingress.options;
-        let slow_queries = SlowQueryLog {
-            threshold: options.slow_query_threshold,
-        };
         let quotas = Arc::clone(&ingress.request_quotas);
-        let reads = Arc::new(Reads::new(options.reads, slow_queries, quotas, node.metrics()));
+        let reads = Arc::new(Reads::new(options.reads, options.query_log, quotas, node.metrics()));
         let access = Arc::clone(&ingress.access);
         Self(Arc::new(ServiceInner {
             forwarded_permits: Semaphore::new(FORWARDED_PERMITS as usize),
-            transactions: Transactions::new(node.clone(), Arc::clone(&access), options.transaction_idle_timeout),
+            transactions: Transactions::new(
+                node.clone(),
+                Arc::clone(&access),
+                reads.query_log.clone(),
+                options.transaction_idle_timeout,
+            ),
             executor: SqlExecutor::new(node.clone(), Arc::clone(&reads), Arc::clone(&access)),
             directory: NodeDirectory::new(node.clone(), Arc::clone(&peers), options.api_url.clone()),
             activity: ActivityMonitor::new(node.clone(), Arc::clone(&peers), Arc::clone(&reads), access),

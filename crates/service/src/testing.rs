@@ -152,7 +152,7 @@ pub fn test_options() -> ServiceOptions {
             stall_timeout: TEST_TIMEOUT,
         },
         transaction_idle_timeout: Duration::from_secs(600),
-        slow_query_threshold: Duration::ZERO,
+        query_log: crate::read::QueryLogOptions::default(),
         takes_auto_backups: false,
     }
 }

@@ -541,6 +541,9 @@ impl Transactions {
             open.last_number.store(last_number, Ordering::Relaxed);
         }
         open.reset_idle_timer();
+        let statements = || request.statements.clone();
+        self.query_log
+            .record_results(&self.node, statements, &reply.results, caller.client);
         reply.counters = Some(transaction.counters());
         let end_error = match (&ran, transaction.abort_reason()) {
             (Err(error), _) if is_rolled_back(error) => error.clone(),

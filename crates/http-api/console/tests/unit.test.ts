@@ -24,6 +24,7 @@ import {
   splitStatements,
 } from "../src/query/statements";
 import { followSystemTheme, toggleTheme } from "../src/ui/theme";
+import { convertHistory } from "../src/cluster/history";
 import { computePoint } from "../src/cluster/points";
 
 const RESPONSE =
@@ -446,6 +447,22 @@ test("a very short sampling interval reuses the previous rate", () => {
   assert.equal(computePoint(history).reads, 10);
   assert.equal(computePoint([...history, sample(3.01, 50)]).reads, 10);
   assert.equal(computePoint([...history, sample(3.01, 50), sample(6.01, 110)]).reads, 20);
+});
+
+test("the history fills the charts, except where the node was down", () => {
+  const sample = (second: number, reads: number) => ({
+    timestamp: new Date(second * 1000).toISOString(),
+    values: { raft: { role: "Leader" }, store: { reads }, write_latency: { le_1000us: reads, all: reads } },
+  });
+  const values = [sample(10, 0), sample(20, 50), sample(100, 0), sample(110, 200)];
+  const { points, newest } = convertHistory({ time: new Date(115_000).toISOString(), values }, 5000);
+  const pointAt = (second: number) => points.at(-Math.round((115 - second) / 3));
+  assert.deepEqual(
+    [16, 55, 106, 112].map((second) => pointAt(second)?.reads),
+    [5, NaN, 20, 20],
+  );
+  assert.equal(pointAt(106)?.p50, 0.5);
+  assert.equal(newest[0]?.get("at"), 4995);
 });
 
 test("a time in a gap moves to the closest bound of a range, with its microseconds", () => {

@@ -1,17 +1,23 @@
-//! Diagnostic endpoints: the node's metrics for Prometheus (`/metrics`), for rqlite's tools (`/debug/vars`) and for the
-//! console's charts (`/quorlite/metrics`), the licenses and the OpenAPI document.
+//! Diagnostic endpoints: the node's metrics for Prometheus (`/metrics`), its current readings (`/debug/vars`) and their
+//! history (`/metrics/samples`, `/metrics/metadata`), the licenses and the OpenAPI document.
 
-use std::collections::BTreeMap;
+use std::time::SystemTime;
 
+use chrono::DateTime;
+use common::duration::format_duration;
 use hyper::StatusCode;
-use serde_json::{Value, json};
+use hyper::header::{CACHE_CONTROL, HeaderMap, HeaderValue};
+use serde_json::json;
 use service::Permission;
+use service::read::run_cpu_bound;
+use telemetry::history::{SAMPLE_INTERVAL, Sample};
+use telemetry::readings;
+use telemetry::snapshot::Snapshot;
 
-use crate::ApiState;
 use crate::endpoint::PathMatch::{Exactly, Prefix};
 use crate::endpoint::RouteHandler::Always;
 use crate::endpoint::{ANY_METHOD, ApiRoute, GET, HandlerResult, json_route, plain_route};
-use crate::json::writer::{JsonWriter, Pretty};
+use crate::json::writer::{JsonWriter, Pretty, format_time};
 use crate::request::ApiRequest;
 use crate::response::ApiResponse;
 
@@ -19,47 +25,16 @@ use crate::response::ApiResponse;
 #[rustfmt::skip]
 pub const ROUTES: &[ApiRoute] = &[
     plain_route("/metrics", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_metrics(request)))),
+    json_route("/metrics/samples", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_samples(request)))),
+    json_route("/metrics/metadata", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_metadata(request)))),
     json_route("/debug/vars", Exactly, ANY_METHOD, Permission::Status, Always(|request| Box::pin(handle_vars(request)))),
     plain_route("/debug/pprof", Prefix, ANY_METHOD, Permission::Status, Always(|request| Box::pin(handle_pprof(request)))),
-    json_route("/quorlite/metrics", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_metric_samples(request)))),
     plain_route("/licenses", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_licenses(request)))),
     plain_route("/openapi.yaml", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_openapi(request)))),
 ];
 
-/// The group and the key of a counter in `/debug/vars`, and the name and the label of the metric that it shows.
-pub type ExpvarAlias = (
-    &'static str,
-    &'static str,
-    &'static str,
-    Option<(&'static str, &'static str)>,
-);
-
-/// The counters that tools for rqlite read from `/debug/vars`. New metrics do not need an alias.
-#[rustfmt::skip]
-pub const EXPVAR_ALIASES: &[ExpvarAlias] = &[
-    ("cluster", "num_client_force_new_conn", "quorlite_peer_reconnects_total", None),
-    ("cluster", "num_join_req", "quorlite_peer_requests_received_total", Some(("type", "join"))),
-    ("http", "auth_fail", "quorlite_http_authorizations_total", Some(("outcome", "denied"))),
-    ("http", "auth_ok", "quorlite_http_authorizations_total", Some(("outcome", "allowed"))),
-    ("http", "backups", "quorlite_http_requests_total", Some(("path", "/db/backup"))),
-    ("http", "executions", "quorlite_http_requests_total", Some(("path", "/db/execute"))),
-    ("http", "loads", "quorlite_http_requests_total", Some(("path", "/db/load"))),
-    ("http", "queries", "quorlite_http_requests_total", Some(("path", "/db/query"))),
-    ("http", "requests", "quorlite_http_requests_total", Some(("path", "/db/request"))),
-    ("http", "user_reaps", "quorlite_http_requests_total", Some(("path", "/reap"))),
-    ("http", "user_snapshots", "quorlite_http_requests_total", Some(("path", "/snapshot"))),
-    ("http", "queued_executions", "quorlite_http_queued_writes_total", None),
-    ("http", "queued_executions_failed", "quorlite_queue_batches_total", Some(("outcome", "failed"))),
-    ("store", "num_ignored_joins", "quorlite_joins_total", Some(("outcome", "unchanged"))),
-    ("store", "num_removed_before_joins", "quorlite_joins_total", Some(("outcome", "replaced"))),
-    ("store", "num_restores", "quorlite_snapshots_installed_total", None),
-    ("store", "num_restores_start_skipped", "quorlite_started_with_database", None),
-    ("store", "num_snapshots", "quorlite_snapshots_total", None),
-    ("uploader", "num_uploads_fail", "quorlite_auto_backup_uploads_total", Some(("outcome", "failed"))),
-    ("uploader", "num_uploads_ok", "quorlite_auto_backup_uploads_total", Some(("outcome", "ok"))),
-    ("uploader", "num_uploads_skipped", "quorlite_auto_backup_skipped_total", Some(("reason", "unchanged"))),
-    ("uploader", "num_uploads_skipped_id", "quorlite_auto_backup_skipped_total", Some(("reason", "already_stored"))),
-];
+/// The approximate size of one sample in a response.
+const SAMPLE_JSON_BYTES: u64 = 2500;
 
 async fn handle_metrics(request: &mut ApiRequest) -> HandlerResult {
     let metrics = request.state.ingress.metrics.clone();
@@ -74,7 +49,10 @@ async fn handle_metrics(request: &mut ApiRequest) -> HandlerResult {
 
 /// Responds in the format of Go's expvar package, with one variable per line.
 async fn handle_vars(request: &mut ApiRequest) -> HandlerResult {
-    let mut vars = collect_vars(&request.state);
+    let metrics = request.state.ingress.metrics.clone();
+    let snapshot = tokio::task::spawn_blocking(move || Snapshot::take(&metrics)).await;
+    let snapshot = snapshot.map_err(|error| ApiResponse::failure(StatusCode::INTERNAL_SERVER_ERROR, error))?;
+    let mut vars = readings::group_values(&readings::read_all(&snapshot));
     if let Some(key) = request.params.text("key") {
         vars.retain(|name, _| *name == key);
     }
@@ -84,7 +62,7 @@ async fn handle_vars(request: &mut ApiRequest) -> HandlerResult {
             text.push_str(",\n");
         }
         let mut json = JsonWriter::new(Pretty::from(false));
-        json.tree(value);
+        json.tree(&json!(value));
         text.push_str(&format!("\"{name}\": {}", String::from_utf8_lossy(&json.out)));
     }
     text.push_str("\n}\n");
@@ -101,27 +79,68 @@ async fn handle_pprof(_: &mut ApiRequest) -> HandlerResult {
     .into())
 }
 
-/// Builds the top-level variables of `/debug/vars`, keyed by name.
-fn collect_vars(state: &ApiState) -> BTreeMap<&'static str, Value> {
-    let mut vars = BTreeMap::from([
-        ("cmdline", json!(state.options.command_line)),
-        // rqlite may rebuild its database from a snapshot at startup. Quorlite never does.
-        ("store", json!({"num_restores_start": 0})),
-    ]);
-    for (group, key, name, label) in EXPVAR_ALIASES {
-        // A metric does not exist until its component has started, e.g. without automatic backups.
-        let value = state.ingress.metrics.value(name, label.as_slice()).unwrap_or(0);
-        vars.entry(group).or_default()[key] = value.into();
-    }
-    vars
-}
-
-/// Returns this node's metric samples from the last 15 minutes, for the console's charts.
-async fn handle_metric_samples(request: &mut ApiRequest) -> HandlerResult {
-    Ok(ApiResponse::json_value(
-        &request.state.history.to_json(),
+async fn handle_metadata(request: &mut ApiRequest) -> HandlerResult {
+    Ok(ApiResponse::serialize(
+        &readings::describe_all(),
         request.params.has_flag("pretty"),
     ))
+}
+
+async fn handle_samples(request: &mut ApiRequest) -> HandlerResult {
+    let samples = select_samples(request)?;
+    let state = &request.state;
+    let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
+    json.begin_object();
+    json.key("cdc_enabled").tree(&json!(state.options.is_cdc_enabled));
+    json.key("collection_interval")
+        .string(&format_duration(SAMPLE_INTERVAL));
+    json.key("id").string(&state.options.store.name);
+    json.key("start_time").string(&format_time(state.started));
+    json.key("time").string(&format_time(SystemTime::now()));
+    json.key("values").begin_array();
+    // A whole day takes megabytes, so the response counts toward the memory limit.
+    json.out.begin_attempt();
+    run_cpu_bound(samples.len() as u64 * SAMPLE_JSON_BYTES, || {
+        for sample in &samples {
+            json.tree(&sample.to_json());
+        }
+    });
+    json.out.end_attempt().map_err(ApiResponse::from)?;
+    json.end_array();
+    json.end_object();
+    let headers = HeaderMap::from_iter([(CACHE_CONTROL, HeaderValue::from_static("no-store"))]);
+    Ok(ApiResponse::json(json.out).with_headers(headers))
+}
+
+/// Returns the samples that the parameters `at` and `since` select.
+fn select_samples(request: &ApiRequest) -> Result<Vec<Sample>, Box<ApiResponse>> {
+    let parse_time_us = |name: &str, text: &str| match DateTime::parse_from_rfc3339(text) {
+        Ok(time) => Ok(time.timestamp_micros()),
+        Err(_) => Err(Box::new(ApiResponse::failure(
+            StatusCode::BAD_REQUEST,
+            format!("{name} must be an RFC3339 timestamp"),
+        ))),
+    };
+    let mut samples = request.state.history.list_samples();
+    match (request.params.text("at"), request.params.text("since")) {
+        (None, None) => {}
+        (None, Some(since)) => {
+            let since_us = parse_time_us("since", &since)?;
+            samples.retain(|sample| sample.time_us > since_us);
+        }
+        (Some(at), None) => {
+            let at_us = parse_time_us("at", &at)?;
+            let Some(sample) = samples.into_iter().rfind(|sample| sample.time_us <= at_us) else {
+                let text = "no retained sample at or before the requested time";
+                return Err(ApiResponse::failure(StatusCode::NOT_FOUND, text).into());
+            };
+            samples = vec![sample];
+        }
+        (Some(_), Some(_)) => {
+            return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, "at and since are mutually exclusive").into());
+        }
+    }
+    Ok(samples)
 }
 
 const MIT_LICENSE: &str = include_str!("../../../../LICENSE-MIT");

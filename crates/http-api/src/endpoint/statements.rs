@@ -101,11 +101,9 @@ fn parse_request(request: &ApiRequest, source: &RawStatements) -> Result<SqlRequ
     for statement in &mut statements {
         statement.qualifies_columns = qualifies_columns;
     }
-    request
-        .state
-        .sql_metrics
-        .parse
-        .observe(request.caller.started_at.elapsed());
+    let metrics = &request.state.sql_metrics;
+    metrics.parse.observe(request.caller.started_at.elapsed());
+    metrics.count_statements(request.uri.path(), statements.len());
     Ok(SqlRequest {
         statements,
         atomic: false,

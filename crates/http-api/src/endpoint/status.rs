@@ -81,6 +81,9 @@ fn collect_status(state: &ApiState, backend: Option<&Backend>) -> Value {
     tree.insert("node".to_owned(), node_section(state));
     tree.insert("os".to_owned(), os_section());
     tree.insert("runtime".to_owned(), runtime_section(state));
+    if let Some(exporter) = state.otlp.get() {
+        tree.insert("otlp_metrics".to_owned(), exporter.status());
+    }
     let Some(backend) = backend else {
         tree.insert("store".to_owned(), json!({"open": false}));
         return Value::Object(tree);
@@ -519,7 +522,7 @@ fn store_section(state: &ApiState, backend: &Backend, status: &NodeStatus) -> Va
     // serve requests.
     let leader = if status.ready { status.leader.as_ref() } else { None };
     let nodes: Vec<Value> = status.members.iter().map(describe_member).collect();
-    let bytes = dir_bytes(&config.dir);
+    let bytes = store::environment::measure_directory_bytes(&config.dir);
     let disk_budget = node.storage().measure_disk_budget();
     json!({
         "open": true,
@@ -767,21 +770,6 @@ fn snapshot_store_section(dir: &Path, status: &NodeStatus) -> Value {
 
 fn to_nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
-}
-
-/// Returns the total size of all files under `dir`. Unreadable files count as 0 bytes.
-fn dir_bytes(dir: &Path) -> u64 {
-    let Ok(entries) = std::fs::read_dir(dir) else {
-        return 0;
-    };
-    entries
-        .flatten()
-        .map(|entry| match entry.metadata() {
-            Ok(metadata) if metadata.is_dir() => dir_bytes(&entry.path()),
-            Ok(metadata) => metadata.len(),
-            Err(_) => 0,
-        })
-        .sum()
 }
 
 /// Formats a byte count in human-readable units, e.g. `0 B`, `25 kB` or `4.2 MB`.

@@ -43,7 +43,7 @@ pub fn list_statistics_notes(client: &ApiClient) -> Vec<String> {
                 let name = replace_control_chars(&quote_identifier(name)).into_owned();
                 notes.push(format!(
                     "Note: table {name} has at least {count} rows, but its planner statistics record {recorded}, which \
-                     can make queries slow. To update them, run: ANALYZE {name}"
+                     can make queries slow. To update them, send POST /db/optimize, or run: ANALYZE {name}"
                 ));
             }
         }

@@ -123,8 +123,20 @@ const INVALID_COMMAND_LINES: &[(&str, &str)] = &[
     ),
     ("-otlp-endpoint h d", "-otlp-endpoint must be host:port"),
     (
-        "-otlp-endpoint h:1 -otlp-interval 0 d",
-        "-otlp-interval must be greater than 0",
+        "-otlp-endpoint h:1 -otlp-metrics-interval 0 d",
+        "-otlp-metrics-interval must be greater than 0",
+    ),
+    (
+        "-otlp-endpoint user:key@h:1 d",
+        "-otlp-endpoint must be host:port; put credentials",
+    ),
+    (
+        "-otlp-endpoint h:1 -otlp-ca-cert missing.pem d",
+        "missing.pem does not exist",
+    ),
+    (
+        "-query-log missing.json d",
+        "could not read -query-log file missing.json",
     ),
     (
         "-otlp-endpoint h:1 -otlp-insecure -otlp-no-verify d",
@@ -342,6 +354,35 @@ fn raft_timing_and_snapshot_flags_map_to_store_config() {
     assert_eq!(parse_valid_config("-raft-snap 0x10 d").store.snapshot_entries, 16);
     assert_eq!(parse_valid_config("-raft-snap 8192 d").store.catch_up_bytes_max, 0);
     assert_eq!(parse_valid_config("d").store.catch_up_bytes_max, 256 << 20);
+}
+
+#[test]
+fn query_log_file_sets_the_threshold_and_hides_values() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let args = format!("-query-log {} d", file.path().display());
+    for (text, threshold_ms, shows_values) in [
+        (r#"{"unknown": 1}"#, 1000, true),
+        (r#"{"min_duration": 0, "no_expanded_sql": true}"#, 0, false),
+        (r#"{"min_duration": 250000000}"#, 250, true),
+        (r#"{"min_duration": "250ms", "no_expanded_sql": false}"#, 250, true),
+    ] {
+        std::fs::write(&file, text).unwrap();
+        let options = parse_valid_config(&args).service.query_log;
+        assert_eq!(options.statement_threshold, Some(Duration::from_millis(threshold_ms)));
+        assert_eq!(options.shows_values, shows_values, "{text}");
+    }
+    for text in [
+        "",
+        r#"{"min_duration": -1}"#,
+        r#"{"min_duration": "soon"}"#,
+        r#"{"no_expanded_sql": "yes"}"#,
+    ] {
+        std::fs::write(&file, text).unwrap();
+        assert!(
+            parse_config_error(&args).starts_with("fatal: could not read -query-log file"),
+            "{text}"
+        );
+    }
 }
 
 #[test]

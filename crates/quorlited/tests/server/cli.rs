@@ -250,7 +250,7 @@ async fn non_utf8_paths_and_arguments_are_tolerated() {
     let setup = format!("mkdir {place}; cd {place}; set -- -node-id \"$(printf 'n\\351')\" \"$@\"");
     let server = TestServer::start_in_shell(&setup, &[], Path::new("data"), &[]).await;
     assert_eq!(server.get("/status?key=extensions.names").await.body, "[]");
-    assert!(server.get("/debug/vars?key=cmdline").await.body.contains("n\u{fffd}"));
+    assert!(server.get("/status?key=store.node_id").await.body.contains("n\u{fffd}"));
     server.stop().await;
 }
 

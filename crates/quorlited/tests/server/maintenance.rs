@@ -19,7 +19,7 @@ async fn execute_ok(node: &TestServer, sql: &str) {
 #[tokio::test]
 async fn only_analyze_collects_statistics() {
     let (_temp_dir, dir) = temp_data_dir();
-    let node = TestServer::start(&dir, &["-auto-optimize-int=1ms"]).await;
+    let node = TestServer::start(&dir, &[]).await;
     execute_ok(
         &node,
         &format!("CREATE TABLE t(a UNIQUE); {NUMBERS} INSERT INTO t SELECT i FROM n LIMIT 1000"),
@@ -34,7 +34,6 @@ async fn only_analyze_collects_statistics() {
     let select_statistics = "/db/query?q=SELECT+stat+FROM+sqlite_stat1";
     let before = node.get(select_statistics).await;
     assert!(before.body.contains("no such table"), "{before:?}");
-    assert!(node.log().contains("-auto-optimize-int has no effect"));
 
     execute_ok(&node, "ANALYZE").await;
     let after = node.get(select_statistics).await;

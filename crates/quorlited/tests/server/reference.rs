@@ -129,15 +129,12 @@ async fn metrics_page_is_current() {
     assert!(stable_names.is_empty(), "the node does not export {stable_names:?}");
     let mut text = format_table_header("Metrics", &["Name", "Type", "Labels", "Description"]);
     text.extend(rows.into_values());
-    text += &format_table_header("Counters for rqlite's tools", &["Key in `/debug/vars`", "Metric"]);
-    for (group, key, name, label) in http_api::endpoint::debug::EXPVAR_ALIASES {
-        let labels = label.map(|(label, value)| format!("{{{label}=\"{value}\"}}"));
-        let series = format!("{name}{}", labels.unwrap_or_default());
-        assert!(
-            response.metric(&series).is_some(),
-            "{key} refers to the unknown series {series}"
-        );
-        text += &format!("| `{group}.{key}` | `{series}` |\n");
+    text += &format_table_header("Readings", &["Group", "Name", "Type", "Unit", "Description"]);
+    for (group, readings) in telemetry::readings::describe_all() {
+        for (name, metadata) in readings {
+            let cells = ["type", "unit", "description"].map(|key| metadata[key].as_str().unwrap());
+            text += &format!("| `{group}` | `{name}` | {} |\n", cells.join(" | "));
+        }
     }
     check_or_update_page("docs/reference/metrics.md", &text);
 }

@@ -21,7 +21,7 @@ use crate::error::{Error, FailureKind};
 use crate::per_user::PerUser;
 use crate::read::queries::{ChargeOnDrop, QueryRegistration, QueryRegistry};
 use crate::read::query::{canceled_error, now, read_error};
-use crate::read::slow_log::SlowQueryLog;
+use crate::read::query_log::{QueryLog, QueryLogOptions};
 
 /// Maximum time that a read waits for a thread and a connection.
 const ADMISSION_TIMEOUT: Duration = Duration::from_secs(10);
@@ -38,7 +38,7 @@ pub struct Reads {
     pub queries: Arc<QueryRegistry>,
     /// Number of reads whose results were spilled to a file for a slow client.
     pub(crate) spilled: Counter,
-    pub(crate) slow_queries: SlowQueryLog,
+    pub(crate) query_log: QueryLog,
     /// One permit for each reader thread that may run at the same time.
     threads: Arc<Semaphore>,
     /// Each restricted user's part of `threads`.
@@ -104,7 +104,7 @@ pub struct ReadLimits {
 impl Reads {
     pub(crate) fn new(
         limits: ReadLimits,
-        slow_queries: SlowQueryLog,
+        query_log: QueryLogOptions,
         request_quotas: Arc<PerUser<Quota>>,
         registry: &Registry,
     ) -> Self {
@@ -122,7 +122,7 @@ impl Reads {
         });
         Self {
             limits,
-            slow_queries,
+            query_log: QueryLog::new(query_log, registry),
             queries,
             spilled: registry.counter(
                 "quorlite_reads_spilled_total",

@@ -11,7 +11,7 @@ use protocol::rows::{RowEncoder, replay};
 use test_wait::wait_until;
 
 use super::admission::{AdmissionError, AdmittedRead};
-use super::{Reads, SlowQueryLog, render};
+use super::{QueryLogOptions, Reads, render};
 use crate::error::{Error, FailureKind};
 use crate::testing::{SingleNode, TEST_TIMEOUT, test_options};
 use crate::{Caller, ReadResults, ResponseBody, ServiceOptions, SqlRequest, TruncatedBody};
@@ -20,14 +20,7 @@ use crate::{Caller, ReadResults, ResponseBody, ServiceOptions, SqlRequest, Trunc
 async fn read_waiting_for_a_connection_fails_at_its_deadline() {
     let mut limits = test_options().reads;
     limits.readers_max = 1;
-    let reads = Reads::new(
-        limits,
-        SlowQueryLog {
-            threshold: Duration::ZERO,
-        },
-        Arc::default(),
-        &Registry::default(),
-    );
+    let reads = Reads::new(limits, QueryLogOptions::default(), Arc::default(), &Registry::default());
     let permit = reads.admit(None).await.unwrap();
     let deadline = Instant::now().checked_add(Duration::from_millis(1));
     assert_eq!(
@@ -63,12 +56,9 @@ async fn create_reads_and_users() -> (Reads, [Caller; 3]) {
     };
     let mut limits = test_options().reads;
     limits.readers_max = 8;
-    let slow_queries = SlowQueryLog {
-        threshold: Duration::ZERO,
-    };
     let callers = [log_in("thief").await, log_in("device").await, log_in("app").await];
     (
-        Reads::new(limits, slow_queries, Arc::default(), &Registry::default()),
+        Reads::new(limits, QueryLogOptions::default(), Arc::default(), &Registry::default()),
         callers,
     )
 }
@@ -198,7 +188,7 @@ async fn oversized_result_ends_with_error_unless_read_was_forwarded() {
 async fn read_is_unregistered_before_its_response_ends() {
     let mut options = test_options();
     // The reader thread logs a slow query after it has responded, which must not keep the read registered.
-    options.slow_query_threshold = Duration::from_nanos(1);
+    options.query_log.slow_threshold = Duration::from_nanos(1);
     let single_node = SingleNode::start(options).await;
     let service = &single_node.service;
     let caller = client_caller();

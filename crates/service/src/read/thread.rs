@@ -34,7 +34,7 @@ use crate::read::admission::{AdmittedRead, Reads};
 use crate::read::encoder::{MeteredEncoder, ResultEncoder, result_too_large_error};
 use crate::read::queries::{QueryRegistration, RunningQuery};
 use crate::read::query::{ConfirmedRead, canceled_error, read_error, run_query, thread_exited_error};
-use crate::read::slow_log::SlowQueryLog;
+use crate::read::query_log::{QueryLog, ReadEnds};
 
 /// A read spills its result to a file once its total time waiting for the client exceeds the stall timeout
 /// ([`super::ReadLimits::stall_timeout`]) divided by this value.
@@ -93,9 +93,10 @@ pub(super) async fn run<E: ResultEncoder>(
             bytes: 0,
             state: SenderState::NotStarted(tx),
         },
+        ends: reads.query_log.begin_read(),
         has_begun: false,
     };
-    let slow_queries = reads.slow_queries;
+    let query_log = reads.query_log.clone();
     let node = node.clone();
     let cancel_token = cancel.0.clone();
     let options = query.options;
@@ -104,8 +105,8 @@ pub(super) async fn run<E: ResultEncoder>(
     node.storage().runner().start_low_priority(move || {
         let started_at = Instant::now();
         execute_read(&node, &running, &options, sink, index, &cancel_token);
-        if slow_queries.is_slow(started_at.elapsed()) {
-            SlowQueryLog::log(&node, &running.statements, started_at.elapsed(), client);
+        if query_log.is_slow(started_at.elapsed()) {
+            QueryLog::log_slow(&node, &running.statements, started_at.elapsed(), client);
         }
         drop(permit);
     });
@@ -129,7 +130,10 @@ fn execute_read<E: ResultEncoder>(
     index: u64,
     cancel: &QueryCancelToken,
 ) {
-    let error = match run_query(node, &registered.statements, options, &mut sink, cancel) {
+    let result = run_query(node, &registered.statements, options, &mut sink, cancel);
+    let query_log = &sink.chunks.reads.query_log;
+    query_log.record_read(&registered.statements, &sink.ends, registered.client);
+    let error = match result {
         Ok(()) => None,
         Err(sqlite::Error::Interrupted) if registered.is_canceled() => return sink.chunks.fail(canceled_error()),
         Err(sqlite::Error::Interrupted) if cancel.is_cancelled_for_wal() => {
@@ -152,6 +156,7 @@ fn execute_read<E: ResultEncoder>(
 struct ChunkSink<E> {
     metered: MeteredEncoder<E>,
     chunks: BodySender,
+    ends: ReadEnds,
     /// Whether the encoder has received any result. An error before the first result fails the whole request, whereas a
     /// later error is reported at the end of the response body.
     has_begun: bool,
@@ -186,6 +191,7 @@ impl<E: ResultEncoder> RowSink for ChunkSink<E> {
 
     fn end(&mut self, end: ResultEnd, elapsed: Duration) -> ControlFlow<()> {
         self.has_begun = true;
+        self.ends.push(&end, elapsed);
         let flow = self.metered.end(end, elapsed);
         self.send_full_chunks(flow)
     }

@@ -160,7 +160,7 @@ fn api_options(config: &Config) -> ApiOptions {
         log_level: "WARN".to_owned(),
         is_in_kubernetes: false,
         cluster_name: None,
-        command_line: Vec::new(),
+        is_cdc_enabled: false,
     }
 }
 
@@ -181,7 +181,7 @@ fn service_options(config: &Config) -> service::ServiceOptions {
         },
         transaction_idle_timeout: Duration::from_secs(600),
         // Disable the slow query log, because it uses the real clock, which is not deterministic.
-        slow_query_threshold: Duration::ZERO,
+        query_log: service::read::QueryLogOptions::default(),
         takes_auto_backups: false,
     }
 }

@@ -275,7 +275,9 @@ async function loadCurrentUser(): Promise<void> {
 
 export async function startPolling(): Promise<void> {
   await loadCurrentUser();
-  if (!isStatusDenied.value) points.value = (await readHistory().catch(() => [])).map(addSample);
+  const history = isStatusDenied.value ? null : await readHistory().catch(() => null);
+  points.value = history?.points ?? [];
+  recentSamples.push(...(history?.newest ?? []));
   pollEvery(NODES_INTERVAL_MS, pollNodes);
   pollEvery(STEP_S * 1000, pollMetrics, addGap);
   credentials.subscribe((override) => void (override && loadCurrentUser()));

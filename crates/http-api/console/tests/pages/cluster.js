@@ -111,12 +111,8 @@ export const cluster = {
     const heading = page.getByRole("heading", { name: /^An average write takes [\d.]+ ms$/ });
     for (let n = 0; !(await heading.isVisible()); n++) await execute(url, ["INSERT INTO beat VALUES(?)", n]);
     await page.getByText("replication to a quorum").waitFor();
-    // The node stores 15 minutes of history, so a newly opened page has chart data immediately.
-    for (
-      let samples = 0;
-      samples < 4;
-      samples = (await (await fetch(`${url}/quorlite/metrics`)).json()).samples.length
-    );
+    // The node stores its history, so a newly opened page has chart data immediately.
+    while ((await (await fetch(`${url}/metrics/samples`)).json()).values.length < 2) await page.waitForTimeout(200);
     const later = await open(url);
     const lines = later.locator("figure", { has: later.getByText("Writes") }).locator("path");
     await lines.waitFor();
