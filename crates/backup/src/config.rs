@@ -7,7 +7,6 @@
 //! Server startup only reports unknown fields and unset environment variables. `quorlited backup check` treats these
 //! warnings as errors. If such a mistake may have turned off encryption, the node starts, but stores nothing.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -349,12 +348,12 @@ fn read_config_file<T>(
     on_unset: OnUnsetVariable,
     parse: impl FnOnce(&ConfigObject, ConfigSource<'_>) -> ConfigResult<T>,
 ) -> Result<T, Error> {
-    let text = std::fs::read_to_string(path).map_err(Error::file(format!("read {}", path.display())))?;
+    let text = common::text::read_file(path).map_err(Error::file(format!("read {}", path.display())))?;
     let invalid = |reason| Error::Config {
         path: path.to_owned(),
         reason,
     };
-    let mut unset = find_variable_names(&text);
+    let mut unset = config_file::find_variable_names(&text);
     unset.retain(|name| std::env::var(name).is_err());
     if on_unset == OnUnsetVariable::Fail && !unset.is_empty() {
         let problems = unset
@@ -368,18 +367,9 @@ fn read_config_file<T>(
     }
     let value = ConfigObject::parse(&config_file::expand(&text))
         .and_then(|fields| parse(&fields, ConfigSource { path, text: &text }));
-    value.map_err(invalid)
-}
-
-/// Returns the names of the variables that [`config_file::expand`] replaces in `text`.
-fn find_variable_names(text: &str) -> BTreeSet<&str> {
-    let is_name_char = |c: char| c == '_' || c.is_ascii_alphanumeric();
-    let references = text.split("$$").flat_map(|part| part.split('$').skip(1));
-    let names = references.filter_map(|rest| match rest.strip_prefix('{') {
-        Some(braced) => braced.split_once('}').map(|(name, _)| name),
-        None => rest.split(|c| !is_name_char(c)).next(),
-    });
-    names
-        .filter(|name| !name.is_empty() && name.chars().all(is_name_char))
-        .collect()
+    value.map_err(|error| {
+        invalid(config_file::name_invalid_variables(error, &text, |name| {
+            std::env::var(name).unwrap_or_default()
+        }))
+    })
 }

@@ -1,6 +1,5 @@
 //! Parses `-cdc-config`, which is `stdout`, a URL, or the path of a JSON file.
 
-use std::fs;
 use std::time::Duration;
 
 use common::Backoff;
@@ -89,7 +88,7 @@ impl Config {
         let text = if flag == STDOUT_ENDPOINT || flag.contains("://") {
             json!({"endpoint": flag}).to_string()
         } else {
-            fs::read_to_string(flag).map_err(|error| Error(format!("could not read {flag}: {error}")))?
+            common::text::read_file(flag).map_err(|error| Error(format!("could not read {flag}: {error}")))?
         };
         let fields = ConfigObject::parse(&text).map_err(|reason| Error(format!("{flag}: {reason}")))?;
         let config = Self::from_fields(&fields).map_err(Error)?;

@@ -17,6 +17,7 @@ use cluster::registry::{KEY_READ_INTERVAL_MAX, KEY_WRITE_INTERVAL, LeaderRecord,
 use cluster::search_status::{ClusterSearchStatus, DiscoverySource};
 use common::config_file::{ConfigObject, ConfigResult, read_file};
 use common::error_chain;
+use common::secrets::hide_secrets;
 use net::BoxFuture;
 use net::http_client::TlsSettings;
 use reqwest::{Client, Method, RequestBuilder, StatusCode, Url};
@@ -182,7 +183,7 @@ impl Consul {
         ];
         Ok(Self {
             endpoint: Endpoint::new(&format!("{scheme}://{address}"), &tls, Duration::ZERO)?,
-            address: without_credentials(&address).to_owned(),
+            address: hide_secrets(&address, [&address]),
             token,
             basic_auth,
             scope: scope
@@ -342,7 +343,7 @@ impl Etcd {
                 format!("{scheme}://{address}")
             };
             Ok((
-                without_credentials(&address).to_owned(),
+                hide_secrets(&address, [&address]),
                 Endpoint::new(&url, &tls, connect_timeout)?,
             ))
         };
@@ -379,11 +380,6 @@ impl Etcd {
         }
         post_to_etcd(endpoint, method, request, token).await
     }
-}
-
-/// Returns the part of `address` that follows any user name and password, for use in messages.
-fn without_credentials(address: &str) -> &str {
-    address.rsplit_once('@').map_or(address, |(_, rest)| rest)
 }
 
 async fn post_to_etcd(endpoint: &Endpoint, method: &str, request: &Json, token: Option<String>) -> io::Result<Json> {
@@ -448,7 +444,7 @@ impl Endpoint {
     /// means that connecting has no timeout of its own.
     fn new(url: &str, tls: &TlsSettings, connect_timeout: Duration) -> ConfigResult<Self> {
         let parsed = Url::parse(url).ok().filter(Url::has_host);
-        let address = without_credentials(url);
+        let address = hide_secrets(url, [url]);
         let parsed = parsed.ok_or_else(|| format!("invalid server address {address}: expected host:port"))?;
         let (mut builder, url) = tls.configure_client(parsed)?;
         if !connect_timeout.is_zero() {

@@ -78,13 +78,19 @@ impl DiscoveryMode {
 
 /// Reads the configuration and creates the backend. No queries are sent yet.
 pub fn open(options: &DiscoveryOptions, status: &ClusterSearchStatus) -> Result<DiscoveryBackend, Error> {
-    open_backend(options, status).map_err(Error)
+    let text = read_config(&options.config).map_err(Error)?;
+    let look_up = |name: &str| std::env::var(name).unwrap_or_default();
+    open_backend(&config_file::expand(&text), options, status)
+        .map_err(|error| Error(config_file::name_invalid_variables(error, &text, look_up)))
 }
 
-fn open_backend(options: &DiscoveryOptions, status: &ClusterSearchStatus) -> ConfigResult<DiscoveryBackend> {
-    let text = config_file::expand(&read_config(&options.config)?);
+fn open_backend(
+    text: &str,
+    options: &DiscoveryOptions,
+    status: &ClusterSearchStatus,
+) -> ConfigResult<DiscoveryBackend> {
     let config = (!text.trim().is_empty())
-        .then(|| ConfigObject::parse(&text))
+        .then(|| ConfigObject::parse(text))
         .transpose()?;
     let empty = ConfigObject::default();
     let fields = config.as_ref().unwrap_or(&empty);
@@ -113,7 +119,7 @@ fn open_backend(options: &DiscoveryOptions, status: &ClusterSearchStatus) -> Con
 /// Returns the configuration text for the `-disco-config` value `config`. Inline JSON and an empty string are returned
 /// unchanged; any other value is the path of a file to read.
 fn read_config(config: &str) -> ConfigResult<String> {
-    match std::fs::read_to_string(config) {
+    match common::text::read_file(config) {
         Ok(text) => Ok(text),
         Err(_) if config.trim().is_empty() || config.trim_start().starts_with('{') => Ok(config.to_owned()),
         Err(error) => Err(format!("could not read {config}: {error}")),

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use common::duration;
+use common::text::{Encoding, UTF_8};
 use hex::FromHex as _;
 use http_guard::body::{BodyError, RequestBody};
 use hyper::header::{AsHeaderName, CONTENT_LENGTH, CONTENT_TYPE, HeaderName};
@@ -228,7 +229,11 @@ async fn receive_body(
     };
     let overhead = estimate_parsing_overhead(&body, format);
     reserve_memory(memory, overhead.saturating_add(2 * body.len()))?;
-    Ok(body)
+    // Windows programs start a UTF-8 file with a byte order mark, which RFC 8259 allows a parser to ignore.
+    Ok(match Encoding::for_bom(&body) {
+        Some((encoding, length)) if encoding == UTF_8 => body.slice(length..),
+        _ => body,
+    })
 }
 
 fn reserve_memory(memory: &mut Reservation, bytes: usize) -> Result<(), Exhausted> {
@@ -774,53 +779,6 @@ impl ChunkReader {
             // The response is already known, so a revocation only ends the draining.
             watch.guard(draining).await.ok();
         }
-    }
-}
-
-/// Incrementally validates UTF-8 text that arrives in chunks.
-#[derive(Default)]
-pub struct Utf8Validator {
-    /// The incomplete character at the end of the previous chunk.
-    partial_char: Vec<u8>,
-    line_breaks: usize,
-}
-
-impl Utf8Validator {
-    /// Validates the next chunk. Returns false if the text is not valid UTF-8.
-    pub fn validate(&mut self, chunk: &[u8]) -> bool {
-        let mut rest = chunk;
-        while !self.partial_char.is_empty() {
-            let Some((next, tail)) = rest.split_first() else {
-                return true;
-            };
-            self.partial_char.push(*next);
-            rest = tail;
-            match str::from_utf8(&self.partial_char) {
-                Ok(_) => self.partial_char.clear(),
-                Err(error) if error.error_len().is_none() => {}
-                Err(_) => return false,
-            }
-        }
-        let valid = str::from_utf8(rest).map_or_else(|error| error.valid_up_to(), str::len);
-        self.line_breaks += rest[..valid].iter().filter(|byte| **byte == b'\n').count();
-        match str::from_utf8(&rest[valid..]) {
-            Ok(_) => true,
-            Err(error) if error.error_len().is_none() => {
-                self.partial_char.extend_from_slice(&rest[valid..]);
-                true
-            }
-            Err(_) => false,
-        }
-    }
-
-    /// Returns the current line number, starting at 1.
-    pub fn line(&self) -> usize {
-        self.line_breaks + 1
-    }
-
-    /// Checks whether the text so far ends on a character boundary.
-    pub fn is_complete(&self) -> bool {
-        self.partial_char.is_empty()
     }
 }
 

@@ -1,7 +1,6 @@
 //! Operating system integration: the clock, random numbers, resource limits, signals, systemd notifications
 //! and the command line.
 
-use std::ffi::OsStr;
 use std::fs::File;
 use std::io::{self, Read};
 use std::os::unix::net::UnixDatagram;
@@ -20,11 +19,6 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tracing::{info, warn};
 
 mod platform;
-
-#[cfg(test)]
-mod tests {
-    mod command_line;
-}
 
 /// The wall clock.
 #[derive(Clone, Copy, Debug)]
@@ -221,60 +215,10 @@ pub fn notify_systemd(state: ServiceState) {
     }
 }
 
-/// The placeholder for a redacted secret.
-const REDACTED_PLACEHOLDER: &str = "(hidden)";
-
 /// Returns the process's command line, including the program name, with secrets redacted. Redaction is needed because
 /// the command line appears in the log, whose readers may not be authorized to see the secrets.
 /// Invalid UTF-8 is replaced with U+FFFD.
 pub fn redacted_command_line() -> Vec<String> {
     let args = std::env::args_os().map(|arg| arg.to_string_lossy().into_owned());
-    args.map(|arg| redact_message(&arg, [&arg])).collect()
-}
-
-/// Redacts the values of the command-line arguments `args` wherever `message` quotes them. For example, an error names the
-/// file that could not be read, but the user may have passed inline JSON instead of a path.
-pub fn redact_message(message: &str, args: impl IntoIterator<Item = impl AsRef<OsStr>>) -> String {
-    let mut message = message.to_owned();
-    for arg in args {
-        let arg = arg.as_ref().to_string_lossy();
-        let is_flag = |name: &str| {
-            name.chars()
-                .all(|letter| letter == '-' || letter.is_ascii_alphanumeric())
-        };
-        let value = match arg.split_once('=') {
-            Some((name, value)) if is_flag(name) => value,
-            _ => &arg,
-        };
-        message = message.replace(value, &redact_value(value));
-    }
-    message
-}
-
-/// Returns the part of a flag's value that is known to be public: nothing of inline JSON, and only the scheme, host and
-/// port of a URL. The value may be invalid, or the shell may have split it, so it is not parsed.
-fn redact_value(value: &str) -> String {
-    if value.contains(['{', '}', '"']) {
-        return REDACTED_PLACEHOLDER.to_owned();
-    }
-    // `-http-allow-origin` takes a list of URLs without paths.
-    let is_origin = |url: &str| {
-        url.split_once("://")
-            .is_some_and(|(_, host)| !host.contains(['/', '\\', '?', '#', '@']))
-    };
-    if value.split(',').all(is_origin) {
-        return value.to_owned();
-    }
-    let Some((scheme, rest)) = value.split_once("://") else {
-        // This may be a URL whose scheme was forgotten.
-        let is_url = value.contains(['@', '?']) && !value.starts_with(['/', '.']);
-        return if is_url { REDACTED_PLACEHOLDER } else { value }.to_owned();
-    };
-    let (authority, path) = rest.split_at(rest.find(['/', '\\', '?', '#']).unwrap_or(rest.len()));
-    if path.contains('@') {
-        // An unescaped slash in a password would make the start of the credentials look like the host.
-        return format!("{scheme}://{REDACTED_PLACEHOLDER}");
-    }
-    let host = authority.rsplit_once('@').map_or(authority, |(_, host)| host);
-    format!("{scheme}://{host}")
+    args.map(|arg| common::secrets::hide_secrets(&arg, [&arg])).collect()
 }

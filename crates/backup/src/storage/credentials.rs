@@ -97,7 +97,7 @@ pub(super) fn load_google_credentials(
 /// set to empty strings if they are missing.
 fn read_service_account(path: &Path) -> ConfigResult<String> {
     let unusable = |reason: String| format!("`credentials_path`: {}: {reason}", path.display());
-    let text = std::fs::read_to_string(path).map_err(|error| unusable(error.to_string()))?;
+    let text = common::text::read_file(path).map_err(|error| unusable(error.to_string()))?;
     let Ok(Value::Object(mut fields)) = serde_json::from_str(&text) else {
         return Err(unusable("not a service account key file".to_owned()));
     };

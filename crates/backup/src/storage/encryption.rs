@@ -53,7 +53,7 @@ impl EncryptionKey {
     /// the file's contents.
     pub fn read_all(path: &Path) -> ConfigResult<Vec<Self>> {
         let name = path.display();
-        let text = std::fs::read_to_string(path).map_err(|error| format!("`key_file`: {name}: {error}"))?;
+        let text = common::text::read_file(path).map_err(|error| format!("`key_file`: {name}: {error}"))?;
         let lines = text.lines().map(str::trim);
         let keys = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
         let keys: Option<Vec<Self>> = keys.map(Self::parse).collect();

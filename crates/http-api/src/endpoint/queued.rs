@@ -129,7 +129,6 @@ fn parse_queued_statements(request: &ApiRequest, body: &Bytes) -> Result<Vec<Sta
     let statements = match parse_json_statements(body) {
         Ok(statements) => statements,
         Err(ParseError::Empty) if request.params.has_flag("wait") => Vec::new(),
-        Err(ParseError::Shape) if request.params.has_flag("wait") && body.trim_ascii() == b"null" => Vec::new(),
         Err(malformed) => return Err(invalid_body_response(&malformed)),
     };
     service::sql::check_pragmas(&statements)

@@ -332,7 +332,8 @@ fn host_path(dir: &Path, host: &Host) -> PathBuf {
 fn read_replica_additions(dir: &Path) -> Result<ReplicaSettings> {
     let path = dir.join("shared").join(REPLICA_FLAGS_FILE);
     let content = read_if_exists(&path)?.unwrap_or_default();
-    ReplicaSettings::parse_additions(&String::from_utf8_lossy(&content)).map_err(file_error("parse", &path))
+    let text = common::environment_file::decode(&content).map_err(file_error("read", &path))?;
+    ReplicaSettings::parse_additions(&text).map_err(file_error("parse", &path))
 }
 
 /// Reduces the shared files in `output` to the files that a read replica needs.
@@ -453,7 +454,13 @@ fn read_shared_files(dir: &Path) -> Result<Vec<OutputFile>> {
             path.display()
         );
         if !name.starts_with('.') && name != REPLICA_FLAGS_FILE {
-            files.push(OutputFile::read(&path)?);
+            let mut file = OutputFile::read(&path)?;
+            if name == FLAGS_FILE {
+                file.content = common::environment_file::decode(&file.content)
+                    .map_err(file_error("read", &path))?
+                    .into();
+            }
+            files.push(file);
         }
     }
     Ok(files)

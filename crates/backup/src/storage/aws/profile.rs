@@ -53,7 +53,7 @@ impl Profile {
         let [config, credentials] = [CONFIG_FILE_VARIABLE, CREDENTIALS_FILE_VARIABLE].map(|variable| {
             let path = environment.get(variable).filter(|path| Path::new(path).exists());
             let Some(path) = path else { return String::new() };
-            let text = std::fs::read_to_string(path);
+            let text = common::text::read_file(path);
             text.inspect_err(|cause| error = Some(format!("could not read {path}: {cause}")))
                 .unwrap_or_default()
         });
