@@ -377,6 +377,11 @@ problem_kinds! {
         "change the setting or the flag",
         "docs/operations/troubleshooting.md#foreign_keys_flag_ignored",
     }
+    RoleFlagIgnored("role_flag_ignored", Warning, 10) {
+        "-raft-non-voter differs from the node's role",
+        "change the role or the flag",
+        "docs/operations/troubleshooting.md#role_flag_ignored",
+    }
     UsersFileInvalid("users_file_invalid", Warning, 0) {
         "users file is invalid",
         "correct the error that `quorlite status -H HOST http.auth_error` shows",

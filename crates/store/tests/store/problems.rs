@@ -74,6 +74,7 @@ const SCENARIOS: &[(ProblemKind, Scenario)] = &[
     (ProblemKind::WriteLockHeld, |it| hold_write_lock(it).boxed_local()),
     (ProblemKind::WriteLockSaturated, |it| saturate_write_lock(it).boxed_local()),
     (ProblemKind::VerificationOverdue, |it| skip_verifications(it).boxed_local()),
+    (ProblemKind::RoleFlagIgnored, |it| restart_with_the_other_role(it).boxed_local()),
     (ProblemKind::ChangesLost, |it| lose_change_log(it).boxed_local()),
     (ProblemKind::CdcBacklog, |it| withhold_changes(it).boxed_local()),
     (ProblemKind::UsersDiffer, |it| change_users_of_one_node(it).boxed_local()),
@@ -253,6 +254,19 @@ async fn isolate_node_a(expected: Expected, text: &str) {
     expected.assert_appears(a, text).await;
     partition(&cluster, &[]);
     expected.assert_disappears(a).await;
+}
+
+async fn restart_with_the_other_role(expected: Expected) {
+    let mut cluster = form_three_voters().await;
+    let node = restart_last_node(&mut cluster, |config| config.voter = false).await;
+    expected.assert_appears(&node, "run `quorlite node demote c`").await;
+    let leader = cluster.leader().await;
+    leader
+        .membership()
+        .change_role("c", MemberKind::ReadReplica)
+        .await
+        .unwrap();
+    expected.assert_disappears(&node).await;
 }
 
 async fn fill_disk_during_apply(expected: Expected) {

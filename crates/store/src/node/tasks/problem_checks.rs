@@ -122,6 +122,7 @@ impl ProblemChecks {
         let health = self.health.summary(self.clock.now_us());
         let mut findings = self.check_members(observed);
         findings.extend(self.check_floor());
+        findings.extend(self.check_role_flag(observed.status));
         findings.extend(self.check_leader(observed.status));
         findings.extend(self.check_elections(observed.status));
         findings.extend(self.check_catch_up(observed.status));
@@ -231,6 +232,24 @@ impl ProblemChecks {
     fn check_write_pause(&self) -> Option<Finding> {
         let is_paused = self.state.applier.pauses_writes();
         is_paused.then(|| Finding::new(ProblemKind::WritesPaused, "the cluster has the setting writes=paused"))
+    }
+
+    /// The flag matters again if the node has to rejoin, e.g. with an empty disk, and the leader then rejects another role.
+    fn check_role_flag(&self, status: &RaftStatus) -> Option<Finding> {
+        let name = status.membership.peer(self.raft_node.id().0)?.name;
+        let description = match (
+            status.membership.is_read_replica(self.raft_node.id().0),
+            self.config.voter,
+        ) {
+            (true, true) => format!(
+                "this node is a read replica, but was started without -raft-non-voter; add the flag, or run `quorlite node promote {name}`"
+            ),
+            (false, false) => format!(
+                "this node is a voter, but was started with -raft-non-voter; remove the flag, or run `quorlite node demote {name}`"
+            ),
+            (true, false) | (false, true) => return None,
+        };
+        Some(Finding::new(ProblemKind::RoleFlagIgnored, description))
     }
 
     fn check_floor(&self) -> Option<Finding> {
