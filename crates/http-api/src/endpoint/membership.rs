@@ -1,5 +1,7 @@
 //! The endpoints that change the membership or the leader. They report a failure as JSON.
 
+use std::collections::HashMap;
+
 use hyper::{Method, StatusCode};
 use serde::Deserialize;
 use service::message::{ChangeRoleRequest, RemoveNodeRequest, StepDownRequest};
@@ -21,16 +23,16 @@ pub const ROUTES: &[ApiRoute] = &[
     plain_route("/demote", Prefix, POST, Permission::Demote, Open(|request, backend| Box::pin(handle_role_change(request, &backend.service, MemberKind::ReadReplica)))),
 ];
 
-/// The body that names a node.
+/// The body of `POST /leader`.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct NodeBody {
+struct StepDownBody {
     id: Option<String>,
 }
 
 /// Transfers leadership to the node that the body names, or else to any suitable voter.
 pub(super) async fn handle_step_down(request: &mut ApiRequest, service: &Service) -> HandlerResult {
-    let target: Option<NodeBody> = match request.read_short_body().await?.trim_ascii() {
+    let target: Option<StepDownBody> = match request.read_short_body().await?.trim_ascii() {
         b"" => None,
         body => serde_json::from_slice(body)
             .map_err(|error| ApiResponse::failure(StatusCode::BAD_REQUEST, format!("invalid JSON: {error}")))?,
@@ -65,8 +67,9 @@ async fn handle_role_change(request: &mut ApiRequest, service: &Service, kind: M
 
 /// Reads a body of the form `{"id":"…"}`.
 async fn read_node_id(request: &mut ApiRequest) -> Result<String, Box<ApiResponse>> {
-    let body: Option<NodeBody> = serde_json::from_slice(&request.read_short_body().await?).ok();
-    let id = body.and_then(|body| body.id);
+    let mut fields: HashMap<String, String> =
+        serde_json::from_slice(&request.read_short_body().await?).unwrap_or_default();
+    let id = fields.remove("id").filter(|_| fields.is_empty());
     id.ok_or_else(|| Box::new(ApiResponse::empty(StatusCode::BAD_REQUEST)))
 }
 

@@ -90,13 +90,13 @@ async fn failure_kind_determines_status_body_and_retry_after() {
         (
             Error::new(FailureKind::Unknown, "lost".to_owned()),
             200,
-            r#"{"results":[{"error":"lost"}],"error":"lost","code":"outcome_unknown"}"#,
+            r#"{"results":[{"error":"lost","error_v2":{"message":"lost"}}],"error":"lost","code":"outcome_unknown"}"#,
             0,
         ),
         (
             Error::new(FailureKind::NotAppended, "late".to_owned()),
             200,
-            r#"{"results":[{"error":"late"}],"error":"late","code":"not_appended"}"#,
+            r#"{"results":[{"error":"late","error_v2":{"message":"late"}}],"error":"late","code":"not_appended"}"#,
             0,
         ),
         (
@@ -105,7 +105,7 @@ async fn failure_kind_determines_status_body_and_retry_after() {
                 ..Error::new(FailureKind::Unreachable, "Connection refused (os error 111)")
             },
             200,
-            r#"{"results":[{"error":"dial tcp there:4002: connect: connection refused"}],"error":"dial tcp there:4002: connect: connection refused","code":"not_appended"}"#,
+            r#"{"results":[{"error":"dial tcp there:4002: connect: connection refused","error_v2":{"message":"dial tcp there:4002: connect: connection refused"}}],"error":"dial tcp there:4002: connect: connection refused","code":"not_appended"}"#,
             0,
         ),
         (

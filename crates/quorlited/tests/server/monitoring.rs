@@ -60,7 +60,7 @@ async fn running_query_is_listed_and_can_be_canceled() {
     let (response, ()) = tokio::join!(server.post("/db/query", ENDLESS_QUERY), cancel);
     assert_eq!(
         response.body,
-        r#"{"results":[{"error":"query was canceled by an operator"}],"error":"query was canceled by an operator"}"#
+        r#"{"results":[{"error":"query was canceled by an operator","error_v2":{"message":"query was canceled by an operator"}}],"error":"query was canceled by an operator"}"#
     );
     let wrong = server.send(Method::DELETE, "/quorlite/queries", &[], "").await;
     assert_eq!(
@@ -126,7 +126,7 @@ async fn exceeding_the_body_result_or_read_limit_returns_an_error() {
     let response = server.post("/db/query", r#"["SELECT hex(zeroblob(100000))"]"#).await;
     assert_eq!(
         response.body,
-        r#"{"results":[{"error":"result exceeds the limit of 100000 bytes"}],"error":"result exceeds the limit of 100000 bytes"}"#
+        r#"{"results":[{"error":"result exceeds the limit of 100000 bytes","error_v2":{"message":"result exceeds the limit of 100000 bytes"}}],"error":"result exceeds the limit of 100000 bytes"}"#
     );
     assert_eq!(server.post("/db/query", r#"["SELECT 1"]"#).await.status, 200);
 }

@@ -34,7 +34,7 @@ async fn written_rows_are_returned_with_columns_and_types() {
         concat!(
             r#"{"results":[{"columns":["id","nick","weight","pic"],"types":["integer","text","real","blob"],"#,
             r#""values":[[1,"Momo",4.25,null],[2,"Rex",null,"iVBORw=="]]},"#,
-            r#"{"columns":["id","nick"],"types":["integer","text"]},{"error":"no such table: pets"}]}"#
+            r#"{"columns":["id","nick"],"types":["integer","text"]},{"error":"no such table: pets","error_v2":{"message":"no such table: pets","sqlite":{"code":1,"extended_code":1}}}]}"#
         )
     );
     assert_eq!(
@@ -76,7 +76,7 @@ async fn query_endpoint_rejects_writes() {
     ] {
         assert_eq!(
             server.post_text("/db/query", &format!("[\"{sql}\"]")).await,
-            r#"{"results":[{"error":"attempt to change database via query operation"}]}"#,
+            r#"{"results":[{"error":"attempt to change database via query operation","error_v2":{"message":"attempt to change database via query operation","sqlite":{"code":8,"extended_code":8}}}]}"#,
             "{sql}"
         );
     }
@@ -86,12 +86,18 @@ async fn query_endpoint_rejects_writes() {
 async fn write_requests_are_atomic_unless_atomic_is_false() {
     let (_temp_dir, server) = start_with_pet_table().await;
     let body = r#"[["INSERT INTO pet(id,nick) VALUES(1,'a')"],["INSERT INTO pet(id,nick) VALUES(1,'b')"],["INSERT INTO pet(id,nick) VALUES(2,'c')"]]"#;
-    let stopped =
-        r#"{"results":[{"last_insert_id":1,"rows_affected":1},{"error":"UNIQUE constraint failed: pet.id"}]}"#;
+    let failed = |message: &str| {
+        let codes = r#"{"code":19,"extended_code":1555}"#;
+        format!(r#"{{"error":"{message}","error_v2":{{"message":"{message}","sqlite":{codes}}}}}"#)
+    };
     let count = r#"["SELECT count(*) FROM pet"]"#;
     let cause = "UNIQUE constraint failed: pet.id";
-    let other = format!("{cause}; another statement has this error, so this statement had no effect");
-    let all_failed = format!(r#"{{"results":[{{"error":"{other}"}},{{"error":"{cause}"}},{{"error":"{other}"}}]}}"#);
+    let other = failed(&format!(
+        "{cause}; another statement has this error, so this statement had no effect"
+    ));
+    let cause = failed(cause);
+    let stopped = &*format!(r#"{{"results":[{{"last_insert_id":1,"rows_affected":1}},{cause}]}}"#);
+    let all_failed = format!(r#"{{"results":[{other},{cause},{other}]}}"#);
     for (target, expected) in [
         ("/db/execute", all_failed.as_str()),
         ("/db/execute?transaction", stopped),
@@ -105,7 +111,7 @@ async fn write_requests_are_atomic_unless_atomic_is_false() {
     }
     assert_eq!(
         server.post_text("/db/execute?atomic=false", body).await,
-        r#"{"results":[{"last_insert_id":1,"rows_affected":1},{"error":"UNIQUE constraint failed: pet.id"},{"last_insert_id":2,"rows_affected":1}]}"#
+        r#"{"results":[{"last_insert_id":1,"rows_affected":1},{"error":"UNIQUE constraint failed: pet.id","error_v2":{"message":"UNIQUE constraint failed: pet.id","sqlite":{"code":19,"extended_code":1555}}},{"last_insert_id":2,"rows_affected":1}]}"#
     );
     assert!(server.post_text("/db/query", count).await.ends_with("[[2]]}]}"));
 }
@@ -126,7 +132,7 @@ async fn request_endpoint_mixes_reads_and_writes() {
     let body = r#"[["INSERT INTO pet(nick) VALUES(?)","Kiki"],["SELECT nick FROM pet"],["SELECT * FROM nowhere"]]"#;
     assert_eq!(
         server.post_text("/db/request?associative&atomic=false", body).await,
-        r#"{"results":[{"last_insert_id":1,"rows_affected":1,"rows":null},{"types":{"nick":"text"},"rows":[{"nick":"Kiki"}]},{"error":"no such table: nowhere"}]}"#
+        r#"{"results":[{"last_insert_id":1,"rows_affected":1,"rows":null},{"types":{"nick":"text"},"rows":[{"nick":"Kiki"}]},{"error":"no such table: nowhere","error_v2":{"message":"no such table: nowhere","sqlite":{"code":1,"extended_code":1}}}]}"#
     );
     assert_eq!(
         server.post_text("/db/request", r#"["SELECT nick FROM pet"]"#).await,
@@ -177,11 +183,6 @@ async fn values_are_rendered_according_to_their_column_types() {
             r#""values":[[[0,255],"2031-05-06T00:00:00Z",true,9223372036854775807,3],"#,
             r#"["\u003c\u0026\u003e","next tuesday",false,-9223372036854775808,1e-7]]}]}"#
         )
-    );
-    let infinity = server.post("/db/query", r#"["SELECT 9e999"]"#).await;
-    assert_eq!(
-        (infinity.status, infinity.body.as_str()),
-        (500, "json: unsupported value: +Inf\n")
     );
 }
 

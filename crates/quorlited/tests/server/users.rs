@@ -479,7 +479,7 @@ async fn table_permissions_are_enforced_and_actions_are_audited() {
                 200
             );
             let rejected = post_as_user(node, "reports:r", &target, r#"["SELECT a FROM secret"]"#).await;
-            let expected = r#"{"results":[{"error":"not authorized to read table secret"}]}"#;
+            let expected = r#"{"results":[{"error":"not authorized to read table secret","error_v2":{"message":"not authorized to read table secret","sqlite":{"code":23,"extended_code":23}}}]}"#;
             assert_eq!(rejected.body, expected);
         }
     }

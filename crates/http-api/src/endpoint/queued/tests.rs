@@ -157,7 +157,7 @@ async fn queued_transaction_is_atomic_and_does_not_affect_other_requests() {
         assert!(
             response
                 .body
-                .starts_with(r#"{"results":[{"error":"no such table: missing"}],"error":"no such table: missing","#),
+                .starts_with(r#"{"results":[{"error":"no such table: missing","error_v2":{"message":"no such table: missing","sqlite":{"code":1,"extended_code":1}}}],"error":"no such table: missing","#),
             "{}",
             response.body
         );

@@ -547,14 +547,18 @@ fn failure_after_rows_are_sent_closes_the_arrays() {
 }
 
 #[test]
-fn infinity_after_rows_are_sent_closes_the_element() {
-    let mut results = make_eager_sink(PLAIN_STYLE);
+fn invalid_text_after_rows_are_sent_closes_the_element() {
+    let mut results = make_eager_sink(ResponseStyle {
+        stored_values: true,
+        ..PLAIN_STYLE
+    });
     assert!(results.columns(&make_columns(&[("a", "")])).is_continue());
     assert!(results.row(&[Integer(1)]).is_continue());
-    assert!(results.row(&[Real(f64::INFINITY)]).is_break());
+    assert!(results.row(&[Text(b"\xff")]).is_continue());
+    assert!(results.end(ResultEnd::Complete, Duration::ZERO).is_continue());
     assert_eq!(
         concatenate_chunks(results),
-        r#"{"results":[{"columns":["a"],"types":["integer"],"values":[[1]],"error":"json: unsupported value: +Inf"}]}"#
+        r#"{"results":[{"columns":["a"],"types":["integer"],"values":[[1]],"error":"column a contains text that is not valid UTF-8; cast the column to BLOB, or use a SQL dump"}]}"#
     );
 }
 

@@ -38,7 +38,7 @@ async fn every_response_has_version_and_cors_headers() {
         assert_eq!(response.header("x-rqlite-version"), Some(VERSION));
         assert_eq!(
             response.header("access-control-allow-methods"),
-            Some("OPTIONS, GET, POST")
+            Some("OPTIONS, GET, POST, DELETE")
         );
         assert_eq!(response.header("access-control-allow-headers"), Some("Content-Type"));
         assert_eq!(response.header("www-authenticate"), None);

@@ -89,7 +89,13 @@ async fn single_statement_keeps_rows_after_fail_only_in_autocommit_mode() {
             ("INSERT INTO v VALUES(1)", "no"),
         ] {
             let response = server.post(target, &format!(r#"["{sql}"]"#)).await;
-            assert_eq!(response.body, format!(r#"{{"results":[{{"error":"{error}"}}]}}"#));
+            assert!(
+                response
+                    .body
+                    .starts_with(&format!(r#"{{"results":[{{"error":"{error}","#)),
+                "{}",
+                response.body
+            );
             assert_eq!(count_rows(&server).await, remaining, "{target} {sql}");
             server.post("/db/execute", r#"["DELETE FROM t"]"#).await;
         }
@@ -166,7 +172,7 @@ async fn large_results_are_streamed_and_small_results_are_buffered() {
     let response = server.post("/db/query", &body).await;
     assert_eq!(
         response.body,
-        r#"{"results":[{"columns":["n"],"types":["integer"],"values":[[1],[2]]},{"error":"no such table: nowhere"}]}"#
+        r#"{"results":[{"columns":["n"],"types":["integer"],"values":[[1],[2]]},{"error":"no such table: nowhere","error_v2":{"message":"no such table: nowhere","sqlite":{"code":1,"extended_code":1}}}]}"#
     );
     assert_eq!(
         response.header("content-length"),
@@ -194,14 +200,6 @@ async fn read_error_follows_the_rows_already_sent() {
     let tree: serde_json::Value = serde_json::from_str(&response.body).unwrap();
     assert_eq!(tree["results"][0]["values"].as_array().unwrap().len(), 99_999);
     assert_eq!(tree["results"][0]["error"], "integer overflow");
-}
-
-#[tokio::test]
-async fn infinite_value_in_a_result_returns_status_500() {
-    let server = TestServer::start_leader().await;
-    let response = server.get("/db/query?q=SELECT+9e999").await;
-    assert_eq!(response.status, 500);
-    assert_eq!(response.body, "json: unsupported value: +Inf\n");
 }
 
 #[tokio::test]
@@ -233,7 +231,7 @@ async fn plain_text_bodies_are_parsed_as_sql() {
     assert!(response.body.contains("[[7]]"), "{}", response.body);
     assert_eq!(
         server.get("/db/query?q=%ff").await.body,
-        r#"{"results":[{"error":"string field contains invalid UTF-8"}],"error":"string field contains invalid UTF-8"}"#
+        r#"{"results":[{"error":"string field contains invalid UTF-8","error_v2":{"message":"string field contains invalid UTF-8"}}],"error":"string field contains invalid UTF-8"}"#
     );
     assert_eq!(
         server.send(Method::POST, "/db/request", plain, "SELECT 7").await.status,

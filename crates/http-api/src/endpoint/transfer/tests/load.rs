@@ -48,7 +48,10 @@ async fn sql_load_returns_the_last_statements_result() {
     let response = server.post("/db/load", "INSERT INTO nowhere VALUES(1)").await;
     assert_eq!(
         status_and_body(&response),
-        (200, "{\"results\":[{\"error\":\"no such table: nowhere\"}]}")
+        (
+            200,
+            r#"{"results":[{"error":"no such table: nowhere","error_v2":{"message":"no such table: nowhere","sqlite":{"code":1,"extended_code":1}}}]}"#
+        )
     );
 }
 
@@ -78,7 +81,7 @@ async fn invalid_bodies_are_rejected_with_specific_errors() {
         assert!(compressed.body.contains("gunzip -c FILE"), "{}", compressed.body);
     }
     let response = server.post_bytes("/db/load", b"SELECT '\xff'").await;
-    let expected = "{\"results\":[{\"error\":\"string field contains invalid UTF-8\"}],\"error\":\"string field contains invalid UTF-8\"}";
+    let expected = "{\"results\":[{\"error\":\"string field contains invalid UTF-8\",\"error_v2\":{\"message\":\"string field contains invalid UTF-8\"}}],\"error\":\"string field contains invalid UTF-8\"}";
     assert_eq!(status_and_body(&response), (200, expected));
     let response = server.post_bytes("/db/load", b"SELECT 1;\n\nSELECT 'Z\xfcrich'").await;
     assert!(response.body.contains("invalid UTF-8 (line 3)"), "{}", response.body);
