@@ -66,6 +66,7 @@ pub fn start(level: &str) -> Result<(), TryInitError> {
     let (server_level, raft_level) = log_levels(level);
     let filter = Targets::new()
         .with_default(server_level)
+        .with_target(service::read::QUERY_LOG_TARGET, Level::INFO)
         .with_target("openraft", raft_level);
     let lines = tracing_subscriber::fmt::layer()
         .map_event_format(OneLineFormat)

@@ -135,6 +135,9 @@ async fn query_log_has_one_line_for_each_statement() {
     server
         .send(Method::POST, "/db/request", &[("x-quorlite-session", "new")], begin)
         .await;
+    for path in ["/db/execute", "/db/query"] {
+        server.post(path, r#"["SELECT unprepared"]"#).await;
+    }
     // The first read runs on a thread, and later ones can run inline.
     for nick in ["a", "b", "c"] {
         server
@@ -146,6 +149,7 @@ async fn query_log_has_one_line_for_each_statement() {
     }
     server.wait_for_log("nick = 'c'").await;
     let log = server.log();
+    assert!(!log.contains("unprepared"), "{log}");
     for sql in [
         "CREATE TABLE pet",
         "DELETE FROM pet",

@@ -50,10 +50,13 @@ pub(crate) struct QueryLog {
     failed_writes: Counter,
 }
 
+/// How long a statement has run, or `None` if SQLite could not prepare it.
+type ExecutionTime = Option<Duration>;
+
 /// How the statements of a read have ended.
 pub(crate) struct ReadEnds {
-    /// The execution time of each statement, or `None` if the log does not need them.
-    times: Option<Vec<Duration>>,
+    /// `None` if the log does not need them.
+    times: Option<Vec<ExecutionTime>>,
     failed_count: u64,
 }
 
@@ -61,7 +64,8 @@ impl ReadEnds {
     pub fn push(&mut self, end: &ResultEnd, time: Duration) {
         self.failed_count += u64::from(*end != ResultEnd::Complete);
         if let Some(times) = &mut self.times {
-            times.push(time);
+            let has_run = !matches!(end, ResultEnd::Failed(error) if error.is_prepare_error);
+            times.push(has_run.then_some(time));
         }
     }
 }
@@ -109,8 +113,11 @@ impl QueryLog {
                 self.failed_writes.inc();
             }
         }
-        let times = results.iter().map(|result| Duration::from_nanos(result.elapsed_ns));
-        let total = times.clone().sum();
+        let times = results.iter().map(|result| match &result.kind {
+            Some(OutcomeKind::Error(error)) if error.is_prepare_error => None,
+            _ => Some(Duration::from_nanos(result.elapsed_ns)),
+        });
+        let total = Duration::from_nanos(results.iter().map(|result| result.elapsed_ns).sum());
         if self.options.statement_threshold.is_none() && !self.is_slow(total) {
             return;
         }
@@ -124,7 +131,7 @@ impl QueryLog {
     fn log_statements(
         &self,
         statements: &[Statement],
-        times: impl Iterator<Item = Duration>,
+        times: impl Iterator<Item = ExecutionTime>,
         client: Option<SocketAddr>,
     ) {
         let Some(threshold) = self.options.statement_threshold else {
@@ -133,7 +140,10 @@ impl QueryLog {
         // An empty string has no result.
         let executed = statements.iter().filter(|statement| !statement.sql.is_empty());
         for (statement, time) in executed.zip(times) {
-            if time >= threshold && !statement.is_visible_index_query {
+            if let Some(time) = time
+                && time >= threshold
+                && !statement.is_visible_index_query
+            {
                 let values: &[_] = if self.options.shows_values {
                     &statement.parameters
                 } else {
