@@ -245,32 +245,6 @@ fn invalid_hosts_error(source: &str, text: &str, reason: &str) -> UsageError {
     })
 }
 
-/// Removes from the error `message` each of `args` that looks like an address with a password or a token. Any option can
-/// receive a URL by mistake, and its error would quote the value.
-pub fn hide_secrets(mut message: String, args: &[String]) -> String {
-    for value in args.iter().flat_map(|arg| possible_values(arg)) {
-        let has_password = value.rsplit_once('@').is_some_and(|(user, _)| user.contains(':'));
-        if (has_password || value.contains("authToken=")) && !has_several_words(value) {
-            // A quoted value may contain escape sequences.
-            message = message.replace(&format!("{value:?}"), "\"[redacted]\"");
-            message = message.replace(value.trim(), "[redacted]");
-        }
-    }
-    message
-}
-
-/// Returns the parts of `arg` that can be a value, which may be attached to its option: `--port=VALUE`, `-pVALUE` or
-/// `-ipVALUE`.
-fn possible_values(arg: &str) -> Vec<&str> {
-    let Some(options) = arg.strip_prefix('-') else {
-        return vec![arg];
-    };
-    let letter_count = options.bytes().take_while(u8::is_ascii_alphabetic).count();
-    let after_letter = (1..=letter_count.max(1)).filter_map(|count| options.get(count..));
-    let after_equals_sign = options.split_once('=').map(|(_, value)| value);
-    after_letter.chain(after_equals_sign).collect()
-}
-
 /// A user name and password, or an API token. It has no `Debug` implementation, because `user` may contain a password.
 #[derive(Args)]
 struct CredentialArguments {
@@ -347,7 +321,7 @@ fn parse_token(text: &str) -> Result<Credentials, String> {
 
 /// Reads a file, and removes the trailing newline that editors and `echo` add.
 fn read_secret(option: &str, path: &Path) -> Result<String, String> {
-    let text = std::fs::read_to_string(path).map_err(|error| format!("{option} {}: {error}", path.display()))?;
+    let text = common::text::read_file(path).map_err(|error| format!("{option} {}: {error}", path.display()))?;
     Ok(text.trim_end_matches(['\r', '\n']).to_owned())
 }
 

@@ -2,6 +2,7 @@
 
 pub mod display;
 pub mod export;
+pub mod notation;
 pub mod pager;
 pub mod plan;
 pub mod renderer;
@@ -126,8 +127,8 @@ impl OutputMode {
     /// Creates a renderer whose output `.import` reads back as the same values; see [`export`].
     pub fn create_export_renderer(&self) -> Box<dyn Renderer> {
         match self {
-            OutputMode::Csv => Box::new(ExportRenderer(DelimitedRenderer::new(","))),
-            OutputMode::Tsv => Box::new(ExportRenderer(DelimitedRenderer::new("\t"))),
+            OutputMode::Csv => Box::new(ExportRenderer::new(",")),
+            OutputMode::Tsv => Box::new(ExportRenderer::new("\t")),
             OutputMode::Json => Box::new(JsonArrayRenderer::new(encode_json, KeyOrder::Columns)),
             OutputMode::Jsonl => Box::new(JsonLinesRenderer::new(encode_json)),
             _ => self.create_renderer(None),

@@ -34,8 +34,9 @@ use std::time::Duration;
 use clap::error::{ContextKind, ErrorKind};
 use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 use client::ClientSettings;
+use common::secrets::hide_secrets;
 
-use crate::arguments::{ConnectionArguments, UsageError, hide_secrets, is_url, parse_duration};
+use crate::arguments::{ConnectionArguments, UsageError, is_url, parse_duration};
 use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout};
 use crate::output::{OUTPUT_MODE_NAMES, OutputMode};
 use crate::shell::script::LineReader;
@@ -137,7 +138,7 @@ pub fn main(name: ProgramName, command: clap::Command, args: &[String]) -> ExitC
             Err(error) => error.0,
         },
     };
-    let _ = writeln!(io::stderr(), "{} {}", name.error_prefix(), hide_secrets(problem, args));
+    let _ = writeln!(io::stderr(), "{} {}", name.error_prefix(), hide_secrets(&problem, args));
     exit_code(name == ProgramName::Quorlite)
 }
 
@@ -162,7 +163,7 @@ fn run(name: ProgramName, options: &ShellArguments, settings: ClientSettings, ar
         (true, false, ProgramName::Rqlite) => InputSource::LineMode,
         _ => InputSource::Script,
     };
-    match run_session(name, source, options, settings).map_err(|error| hide_secrets(error.to_string(), args)) {
+    match run_session(name, source, options, settings).map_err(|error| hide_secrets(&error.to_string(), args)) {
         Ok(has_failed) => exit_code(has_failed),
         // For compatibility with rqlite's shell, print the error to stdout and exit with code 0.
         Err(error) if name == ProgramName::Rqlite && source != InputSource::Script => {

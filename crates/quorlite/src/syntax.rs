@@ -55,8 +55,17 @@ pub fn quote_identifier(name: &str) -> String {
 /// therefore written with a placeholder, e.g. `replace('a\0.0;b','\0.0;',char(0))`. Unlike a concatenation, this does
 /// not reach SQLite's limit on the depth of an expression, and unlike a cast from a BLOB, it also works in UTF-16.
 pub fn quote_literal(text: &str) -> String {
+    quote_literal_without(text, b"\r\0")
+}
+
+/// Like [`quote_literal`], but also writes line feeds with a placeholder.
+pub fn quote_literal_on_one_line(text: &str) -> String {
+    quote_literal_without(text, b"\n\r\0")
+}
+
+fn quote_literal_without(text: &str, codes: &[u8]) -> String {
     let mut quoted = format!("'{}'", text.replace('\'', "''"));
-    for code in [b'\r', 0] {
+    for &code in codes {
         if !text.as_bytes().contains(&code) {
             continue;
         }

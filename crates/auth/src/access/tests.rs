@@ -251,6 +251,8 @@ async fn valid_file_is_reloaded_and_invalid_file_is_ignored() {
         ("[{".to_owned(), false, true),
         (USERS_JSON.replace("password", "passwrd"), false, true),
         (USERS_JSON.to_owned(), true, false),
+        (format!("\u{feff}{}", USERS_JSON.replace("s3cret", "n3w")), false, true),
+        (format!("{USERS_JSON}, {{}}]"), true, false),
         ("[]".to_owned(), false, false),
     ] {
         std::fs::write(&fixture.path, &text).unwrap();
@@ -260,7 +262,7 @@ async fn valid_file_is_reloaded_and_invalid_file_is_ignored() {
             (old, new),
             "{text}"
         );
-        let is_invalid = text == "[{" || text.contains("passwrd");
+        let is_invalid = text == "[{" || text.contains("passwrd") || text.ends_with("{}]");
         assert_eq!(access.reload_error().is_some(), is_invalid, "{text}");
     }
     std::fs::write(&fixture.path, USERS_JSON).unwrap();

@@ -5,7 +5,7 @@
 //!
 //! | Value | CSV and TSV | JSON |
 //! | --- | --- | --- |
-//! | NULL | an empty field, or `\N` if the file has only one column | `null` |
+//! | NULL | an empty field, or `\N` if the whole row is NULL | `null` |
 //! | the empty string | `""` | `""` |
 //! | `7`, `7.0` and `'7'` | `7`, `7.0` and `"7"` | `7`, `7.0` and `"7"` |
 //! | `X'00FF'` | `\x00FF` | `{"$blob":"00FF"}` |
@@ -13,27 +13,31 @@
 use std::borrow::Cow;
 use std::io::{self, Write};
 
-use crate::output::renderer::{DelimitedRenderer, Renderer, Separators};
+use crate::output::notation::{is_formatted_number, is_number_type};
+use crate::output::renderer::{DETECTED_SEPARATORS, DelimitedRenderer, Renderer, Separators};
 use crate::results::{CellValue, ResultSummary};
 
-/// Represents NULL in a file with only one column. There, an empty field would produce an empty line, which CSV readers
-/// skip.
+/// Represents NULL in a row that would otherwise be empty, because `.import` skips empty rows.
 const NULL_FIELD: &str = r"\N";
 const BLOB_PREFIX: &str = r"\x";
 /// The only key of a JSON object that represents a BLOB.
 pub const BLOB_KEY: &str = "$blob";
 
 /// Common placeholders for a missing number.
-pub const MISSING_VALUE_MARKERS: &[&str] = &["NA", "N/A", "NULL", "null", "NaN", "nan"];
+pub const MISSING_VALUE_MARKERS: &[&str] = &["NA", "N/A", "n/a", "#N/A", "NULL", "null", "None", "NaN", "nan"];
 /// Positive and negative infinity, as SQLite formats them.
 pub const INFINITIES: [&str; 2] = ["9.0e+999", "-9.0e+999"];
 
-/// Returns whether `text` could be read back as NULL, a number or a BLOB unless it is quoted.
+/// Returns whether `text` could be read back as NULL, a number or a BLOB, or be trimmed, unless it is quoted.
 pub fn is_ambiguous_unquoted(text: &str) -> bool {
     let digits = text.strip_prefix('-').unwrap_or(text).as_bytes();
     let has_leading_zero = matches!(digits, [b'0', b'0'..=b'9', ..]);
     let is_number = matches!(digits, [b'0'..=b'9' | b'.', ..]) && !has_leading_zero && text.parse::<f64>().is_ok();
-    is_number || MISSING_VALUE_MARKERS.contains(&text) || parse_unquoted_field(text).is_some()
+    is_number
+        || is_formatted_number(text)
+        || text.trim().len() < text.len()
+        || MISSING_VALUE_MARKERS.contains(&text)
+        || parse_unquoted_field(text).is_some()
 }
 
 /// Parses the notation for NULL, BLOBs and infinity. Returns `None` for any other field.
@@ -46,31 +50,53 @@ pub fn parse_unquoted_field(text: &str) -> Option<CellValue<'_>> {
 }
 
 /// Writes CSV or TSV in the notation of this module.
-pub struct ExportRenderer(pub DelimitedRenderer);
+pub struct ExportRenderer {
+    fields: DelimitedRenderer,
+    /// Whether each column is declared for numbers. `.import` converts or rejects unquoted text in such a column.
+    is_number_column: Vec<bool>,
+}
+
+impl ExportRenderer {
+    pub fn new(separator: &str) -> ExportRenderer {
+        ExportRenderer {
+            fields: DelimitedRenderer::new(separator),
+            is_number_column: Vec::new(),
+        }
+    }
+}
 
 impl Renderer for ExportRenderer {
     fn hide_header(&mut self) {
-        self.0.hide_header();
+        self.fields.hide_header();
     }
 
     fn set_separators(&mut self, separators: &Separators) {
-        self.0.set_separators(separators);
+        self.fields.set_separators(separators);
     }
 
     fn begin_table(&mut self, summary: &ResultSummary, out: &mut dyn Write) -> io::Result<()> {
-        self.0.begin_table(summary, out)
+        self.is_number_column = summary.types.iter().map(|sql_type| is_number_type(sql_type)).collect();
+        self.fields.begin_table(summary, out)
     }
 
     fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
-        for cell in cells {
+        let is_all_null = cells.iter().all(|cell| matches!(cell, CellValue::Null));
+        for (at, cell) in cells.iter().enumerate() {
+            let needs_quotes = |text: &str| {
+                // The rows of a single column must not look like a table below a title.
+                let has_separator = cells.len() == 1 && text.contains(DETECTED_SEPARATORS);
+                has_separator || self.is_number_column.get(at) == Some(&true) || is_ambiguous_unquoted(text)
+            };
             match cell {
-                CellValue::Null if cells.len() == 1 => self.0.push_cell(NULL_FIELD),
-                CellValue::Text(text) if is_ambiguous_unquoted(text) => self.0.push_field(text, true),
-                CellValue::Blob(bytes) => self.0.push_cell(&format!("{BLOB_PREFIX}{}", hex::encode_upper(bytes))),
-                cell => self.0.push_cell(&cell.to_text("")),
+                CellValue::Null if is_all_null => self.fields.push_cell(NULL_FIELD),
+                CellValue::Text(text) if needs_quotes(text) => self.fields.push_field(text, true),
+                CellValue::Blob(bytes) => self
+                    .fields
+                    .push_cell(&format!("{BLOB_PREFIX}{}", hex::encode_upper(bytes))),
+                cell => self.fields.push_cell(&cell.to_text("")),
             }
         }
-        self.0.finish_line(out)
+        self.fields.finish_line(out)
     }
 }
 

@@ -10,6 +10,9 @@ use crate::syntax;
 /// The default column separator of [`ListRenderer`].
 pub const LIST_SEPARATOR: &str = "|";
 
+/// The separators that `.import` recognizes in a header.
+pub const DETECTED_SEPARATORS: [char; 4] = [',', '\t', ';', '|'];
+
 /// The size of the terminal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TerminalSize {
@@ -347,7 +350,12 @@ impl Renderer for SqlLiteralRenderer {
     }
 
     fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
-        let cells: Vec<_> = cells.iter().map(CellValue::to_sql).collect();
+        let cells = cells.iter().map(|cell| match cell {
+            // A script's line ends can change, e.g. in a Git checkout on Windows.
+            CellValue::Text(text) if !self.prefix.is_empty() => syntax::quote_literal_on_one_line(text).into(),
+            cell => cell.to_sql(),
+        });
+        let cells: Vec<Cow<'_, str>> = cells.collect();
         write!(out, "{}{}{}", self.prefix, cells.join(&self.separator), self.suffix)
     }
 }
@@ -358,17 +366,18 @@ fn has_special_characters(text: &str, separator: &str) -> bool {
 }
 
 /// Returns whether a column name is quoted in the header. In addition to what CSV syntax requires, this covers names
-/// that `.import` would mistake for an empty line, a byte order mark, or evidence of another separator.
+/// that `.import` would trim, or mistake for an empty line, a byte order mark, or evidence of another separator.
 pub fn name_needs_quotes(name: &str, separator: &str) -> bool {
     has_special_characters(name, separator)
         || name.is_empty()
         || name.starts_with('\u{feff}')
-        || name.contains('\t')
-        || (separator == "," && name.contains(';'))
+        || name.trim().len() < name.len()
+        || (separator != "\t" && name.contains(DETECTED_SEPARATORS))
 }
 
 /// Returns whether the TSV `record` spans several lines that each have the tabs of a whole row. `.import` would take
 /// such lines for the rows of a file without quoting. An empty line after the record rules that out.
 fn looks_like_several_rows(record: &str, column_count: usize) -> bool {
-    column_count > 1 && record.contains('\n') && record.split('\n').all(|line| line.split('\t').count() == column_count)
+    let mut lines = record.split(['\r', '\n']).filter(|line| !line.is_empty());
+    column_count > 1 && record.contains('\n') && lines.all(|line| line.split('\t').count() == column_count)
 }

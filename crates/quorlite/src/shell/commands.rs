@@ -67,8 +67,8 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".forcewrites", arguments: "[on|off]", help: "Send all statements to /db/execute", run: configure_forcewrites },
     DotCommand { name: ".headers", arguments: "[on|off]", help: "Show column names in tables, lists, CSV and TSV", run: configure_headers },
     DotCommand { name: ".help", arguments: "", help: "Show this list", run: show_help },
-    DotCommand { name: ".import", arguments: "FILE TABLE [NULL]", help: "Import a CSV, TSV or JSON FILE into TABLE; the optional third argument is the text that represents \
-         NULL (e.g. NA)", run: import::import_file },
+    DotCommand { name: ".import", arguments: "[OPTIONS] FILE TABLE [NULL]", help: "Import a CSV, TSV or JSON FILE into TABLE; NULL is the text that represents \
+         NULL (e.g. NA); the options are --encoding NAME and --decimal-mark point|comma", run: import::import_file },
     DotCommand { name: ".indexes", arguments: "", help: "Show the definitions of all indexes", run: show_indexes },
     DotCommand { name: ".leader", arguments: "", help: "Show the leader", run: show_leader },
     DotCommand { name: ".mode", arguments: "[auto|box|column|csv|insert|json|jsonl|line|list|markdown|quote|table|tsv]", help: "Show or set the output format", run: configure_mode },
@@ -164,7 +164,14 @@ fn run_command(session: &mut Session, command: &DotCommand, argument: &str) -> R
     if session.error_count > errors_before && session.should_stop_script(errors_before) {
         return Ok(());
     }
-    (command.run)(session, argument)
+    // These errors quote their arguments, and a URL may have been pasted in place of a file name.
+    (command.run)(session, argument).map_err(|error| match error {
+        ClientError::Usage(_) | ClientError::File { .. } => {
+            let arguments = argument.split_whitespace().chain([argument]);
+            ClientError::Usage(common::secrets::hide_secrets(&error.to_string(), arguments))
+        }
+        error => error,
+    })
 }
 
 /// Runs `line` if it is a dot command, and returns whether it was one.
@@ -607,7 +614,7 @@ fn edit_last_statement(session: &mut Session, _argument: &str) -> Result<(), Cli
     std::fs::write(&path, &session.last_sql).map_err(ClientError::file(&*path))?;
     let line = format!("exec {editor} \"$1\"");
     let status = Program::new("sh").args(["-c", &line, "sh"]).arg(&*path).status();
-    let text = std::fs::read_to_string(&path).map_err(ClientError::file(&*path));
+    let text = common::text::read_file(&path).map_err(ClientError::file(&*path));
     match status {
         Ok(status) if status.success() => session.draft = Some(text?.trim_end().to_owned()),
         Ok(status) => return Err(ClientError::Usage(format!("{editor} failed with {status}"))),

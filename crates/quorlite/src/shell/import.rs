@@ -1,6 +1,6 @@
 //! `.import`: atomically inserts the rows of a file into a table.
 //!
-//! The file is read twice. The first pass infers the column types. The second pass generates multi-row INSERT
+//! The file is read twice. The first pass checks it, and infers the column types. The second pass generates multi-row INSERT
 //! statements, which are sent in one request if they fit. A larger file is loaded into a staging table, which is
 //! renamed or copied into the target at the end. What fits depends on the memory of the nodes, so the shell sends
 //! smaller requests after status 413. It never does so after another error, because the rows may have been inserted.
@@ -12,7 +12,11 @@
 
 mod batch;
 mod column;
-mod encoding;
+mod decimal_marks;
+mod delimited;
+mod dialect;
+mod field;
+mod json;
 mod load;
 mod numbers;
 mod plan;
@@ -20,16 +24,20 @@ mod source;
 
 use std::time::Instant;
 
+use common::text::Encoding;
+use sql_syntax::TokenKind;
+
 use crate::client::upload::{ProgressCounter, ProgressUnit};
 use crate::client::{ClientError, RequestTimeout};
 use crate::output::OutputMode;
+use crate::output::notation::DecimalMark;
 use crate::output::renderer::LIST_SEPARATOR;
 use crate::output::text::format_row_count;
 use crate::shell::command_arguments::{reject_option, require_argument, split_first_word};
-use crate::shell::import::column::Column;
+use crate::shell::import::column::{Column, DeclaredColumn};
 use crate::shell::import::load::{BatchOutcome, Import, STAGING_TABLE_INFIX};
-use crate::shell::import::plan::{DeclaredColumn, ImportPlan};
-use crate::shell::import::source::ImportFile;
+use crate::shell::import::plan::ImportPlan;
+use crate::shell::import::source::{FileOptions, ImportFile};
 use crate::shell::query::query_rows;
 use crate::shell::session::Session;
 use crate::syntax;
@@ -37,25 +45,29 @@ use crate::syntax;
 #[cfg(test)]
 mod tests;
 
-/// Runs `.import FILE TABLE [NULL]`. The optional third argument is the text that represents NULL in the file.
+/// Runs `.import [OPTIONS] FILE TABLE [NULL]`. The optional third argument is the text that represents NULL in the file.
 pub fn import_file(session: &mut Session, argument: &str) -> Result<(), ClientError> {
-    let after_csv_option = argument.strip_prefix("--csv ").map(str::trim_start);
-    let argument = require_argument(after_csv_option.unwrap_or(argument), "a file and a table")?;
+    let list_separator = (session.settings.mode == OutputMode::List).then(|| LIST_SEPARATOR.to_owned());
+    let mut options = FileOptions {
+        separator: session.settings.separators.column.clone().or(list_separator),
+        ..FileOptions::default()
+    };
+    let argument = require_argument(parse_options(argument, &mut options)?, "a file and a table")?;
     reject_option(argument)?;
     let (path, rest) = split_first_word(argument);
     reject_option(rest)?;
-    let (table, null) = split_first_word(rest);
+    let (table, rest) = split_first_word(rest);
+    let null = parse_options(rest, &mut options)?;
     // The text for NULL can start with one dash, as in `-inf`.
-    if null.starts_with("--") {
-        reject_option(null)?;
+    if let Some(at) = null.find("--") {
+        reject_option(&null[at..])?;
     }
-    let table = table.as_str();
-    require_argument(table, "the table to import into")?;
+    options.null = (!null.is_empty()).then(|| null.to_owned());
+    let table = require_argument(&table, "the table to import into")?;
     session.check_input_is_not_script(&path)?;
-    let list_separator = (session.settings.mode == OutputMode::List).then_some(LIST_SEPARATOR);
-    let selected_separator = session.settings.separators.column.as_deref().or(list_separator);
-    let separator = after_csv_option.and(Some(",")).or(selected_separator);
-    let source = ImportFile::new(&path, Some(null).filter(|null| !null.is_empty()), separator)?;
+    let declared = fetch_existing_columns(session, table)?;
+    let column_names = Vec::from_iter(declared.iter().map(|column| column.name.as_str()));
+    let mut source = ImportFile::new(&path, options, &column_names)?;
     for staging_table in fetch_staging_tables(session, RequestTimeout::Default)?
         .iter()
         .filter(|staging_table| staging_table.split(STAGING_TABLE_INFIX).next() == Some(table))
@@ -63,8 +75,7 @@ pub fn import_file(session: &mut Session, argument: &str) -> Result<(), ClientEr
         session.print(&staging_table_cleanup_hint(staging_table))?;
     }
     let started = Instant::now();
-    let declared = fetch_existing_columns(session, table)?;
-    let plan = ImportPlan::scan(&source, &declared)?;
+    let plan = ImportPlan::scan(&mut source, &declared)?;
     print_plan(session, &plan, table, declared.is_empty())?;
     let import = Import {
         source: &source,
@@ -93,6 +104,28 @@ pub fn import_file(session: &mut Session, argument: &str) -> Result<(), ClientEr
     ))
 }
 
+/// Parses the options at the start of `text`, and returns the text after them.
+fn parse_options<'t>(mut text: &'t str, options: &mut FileOptions) -> Result<&'t str, ClientError> {
+    loop {
+        let (option, after_option) = split_first_word(text);
+        let (value, after_value) = split_first_word(after_option);
+        let invalid = |expected: &str| ClientError::Usage(format!("{option} must be followed by {expected}"));
+        match (option.as_str(), value.as_str()) {
+            ("--csv", _) => options.separator = Some(",".to_owned()),
+            ("--encoding", label) => {
+                let encoding = Encoding::for_label_no_replacement(label.as_bytes());
+                options.encoding =
+                    Some(encoding.ok_or_else(|| invalid("an encoding such as windows-1252 or shift_jis"))?);
+            }
+            ("--decimal-mark", "point") => options.decimal_mark = Some(DecimalMark::Point),
+            ("--decimal-mark", "comma") => options.decimal_mark = Some(DecimalMark::Comma),
+            ("--decimal-mark", _) => return Err(invalid("point or comma")),
+            _ => return Ok(text),
+        }
+        text = if option == "--csv" { after_option } else { after_value };
+    }
+}
+
 /// Returns the names of all staging tables. Such a table may belong to a running import or may have been left behind by
 /// a shell that was killed; the two cases cannot be distinguished.
 pub fn fetch_staging_tables(session: &Session, timeout: RequestTimeout) -> Result<Vec<String>, ClientError> {
@@ -112,19 +145,40 @@ pub fn staging_table_cleanup_hint(staging_table: &str) -> String {
 /// Returns the table's columns. The list is empty if the table does not exist.
 fn fetch_existing_columns(session: &Session, table: &str) -> Result<Vec<DeclaredColumn>, ClientError> {
     let query = format!(
-        "SELECT name, type, hidden IN (2, 3) FROM pragma_table_xinfo({})",
+        "SELECT name, upper(type), ifnull(dflt_value, 'NULL'), hidden IN (2, 3) FROM pragma_table_xinfo({})",
         syntax::quote_literal(table)
     );
     let found = query_rows(&session.client, &query, RequestTimeout::Default, None)?;
     let columns = found.into_iter().filter_map(|row| {
-        let [name, sql_type, is_generated]: [String; 3] = row.try_into().ok()?;
+        let [name, sql_type, default, is_generated]: [String; 4] = row.try_into().ok()?;
         Some(DeclaredColumn {
             name,
             sql_type,
+            default_sql: convert_default_to_expression(&default),
             is_generated: is_generated == "1",
         })
     });
     Ok(columns.collect())
+}
+
+/// Converts the text of a DEFAULT clause, in which a name such as `new` or `"new"` means a string.
+fn convert_default_to_expression(default: &str) -> String {
+    let constants = [
+        "NULL",
+        "TRUE",
+        "FALSE",
+        "CURRENT_DATE",
+        "CURRENT_TIME",
+        "CURRENT_TIMESTAMP",
+    ];
+    match Vec::from_iter(sql_syntax::lex(default))[..] {
+        [token] if sql_syntax::is_one_of(token.text, &constants) => default.to_owned(),
+        [token] if matches!(token.kind, TokenKind::Word | TokenKind::Quoted) => {
+            syntax::quote_literal(&sql_syntax::unescape_name(token.text))
+        }
+        // The expression may end with a comment.
+        _ => format!("{default}\n"),
+    }
 }
 
 /// Returns whether `table` has a foreign key to itself.
@@ -144,7 +198,13 @@ fn print_plan(session: &Session, plan: &ImportPlan, table: &str, is_new: bool) -
         format_row_count(plan.rows),
         columns.join(", ")
     ))?;
-    for column in plan.columns.iter().filter(|column| column.is_generated) {
+    plan.notes.iter().try_for_each(|note| session.print(note))?;
+    for column in plan
+        .columns
+        .iter()
+        .filter_map(|column| column.declared.as_ref())
+        .filter(|column| column.is_generated)
+    {
         let name = syntax::quote_identifier(&column.name);
         session.print(&format!(
             "{name} is a generated column, so its values in the file are ignored"

@@ -3,9 +3,10 @@
 use crate::client::ClientError;
 use crate::client::upload::ProgressCounter;
 use crate::results::CellValue;
+use crate::shell::import::field::Field;
 use crate::shell::import::numbers::{text_round_trips, value_round_trips};
 use crate::shell::import::plan::ImportPlan;
-use crate::shell::import::source::{Field, RowReader};
+use crate::shell::import::source::RowReader;
 use crate::syntax;
 
 /// The table that a batch inserts into: either the user's table or a staging table.
@@ -49,8 +50,8 @@ impl Batch {
         }
         let mut statement = InsertBuilder::new(table);
         let mut count = 0;
-        while let Some(cells) = rows.next_row(&mut names)? {
-            statement.add_row(plan, &cells);
+        while let Some(mut row) = rows.next_row(&mut names)? {
+            statement.add_row(plan, &mut row.fields);
             let chunk = count / plan.rows_per_statement();
             count += 1;
             let is_full = count % plan.rows_per_statement() == 0;
@@ -93,23 +94,26 @@ impl InsertBuilder {
         }
     }
 
-    fn add_row(&mut self, plan: &ImportPlan, cells: &[Field<'_>]) {
+    fn add_row(&mut self, plan: &ImportPlan, fields: &mut [Field<'_>]) {
         self.text
             .push_str(if self.text.is_empty() { &self.insert } else { ",(" });
         let start = self.text.len();
-        for (at, column) in plan.columns.iter().enumerate().filter(|(_, it)| !it.is_generated) {
+        for (column, field) in plan.columns.iter().zip(fields).filter(|(column, _)| !column.is_skipped) {
             if self.text.len() > start {
                 self.text.push(',');
             }
-            // A row from a JSON Lines file has cells only for the columns that had been seen when the row was read. The
-            // remaining columns are NULL.
-            match cells.get(at).unwrap_or(&Field::Typed(CellValue::Null)) {
-                field if plan.is_null(column, field) => self.text.push_str("NULL"),
+            column.convert(field, plan.null.as_deref());
+            match &*field {
+                Field::Missing => self
+                    .text
+                    .push_str(column.declared.as_ref().map_or("NULL", |it| &it.default_sql)),
+                Field::Untyped(text) if column.is_missing_value(text) => self.text.push_str("NULL"),
                 Field::Untyped(text) if column.is_number(text, text_round_trips) => self.text.push_str(text),
                 Field::Typed(CellValue::Number(text)) if column.is_number(text, value_round_trips) => {
                     self.text.push_str(text);
                 }
-                Field::Untyped(text) | Field::Typed(CellValue::Number(text)) => {
+                Field::Untyped(text) => self.text.push_str(&syntax::quote_literal(text)),
+                Field::Quoted(text) | Field::Typed(CellValue::Number(text)) => {
                     self.text.push_str(&syntax::quote_literal(text));
                 }
                 Field::Typed(cell) => self.text.push_str(&cell.to_sql()),

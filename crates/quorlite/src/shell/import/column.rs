@@ -1,10 +1,16 @@
-//! Infers the type of a column from its cells.
+//! Converts the cells of a column, and infers its type from them.
 
 use crate::output::export::{INFINITIES, MISSING_VALUE_MARKERS};
+use crate::output::notation::{DecimalMark, is_number_type, is_plain_number};
 use crate::results::CellValue;
+use crate::shell::import::decimal_marks::{Example, MarkEvidence};
+use crate::shell::import::field::Field;
 use crate::shell::import::numbers::{ColumnType, numeric_type, text_round_trips, value_round_trips};
-use crate::shell::import::source::Field;
 use crate::syntax;
+
+/// The spellings of true and false that PostgreSQL accepts.
+const TRUE_WORDS: [&str; 5] = ["true", "t", "yes", "y", "on"];
+const FALSE_WORDS: [&str; 5] = ["false", "f", "no", "n", "off"];
 
 /// Integers up to this magnitude can be represented exactly as REAL.
 const EXACT_INTEGER_IN_REAL_MAX: u64 = 1 << 53;
@@ -42,16 +48,41 @@ impl Scale {
     }
 }
 
+/// A column of the existing table.
+#[derive(Debug, Clone)]
+pub struct DeclaredColumn {
+    pub name: String,
+    /// The type in upper case.
+    pub sql_type: String,
+    /// An expression for the default value.
+    pub default_sql: String,
+    /// Whether the table computes this column, so that it cannot be inserted.
+    pub is_generated: bool,
+}
+
 /// The inferred properties of a column in the file.
-#[derive(Debug, Default, Clone, PartialEq, Eq)]
+#[derive(Debug, Default, Clone)]
 pub struct Column {
     pub name: String,
     pub kind: ColumnType,
+    /// The column with this name in the existing table.
+    pub declared: Option<DeclaredColumn>,
     /// Whether the target table already has this column, with an affinity other than TEXT. Such a column can store both
     /// numbers and other values.
-    pub accepts_numbers: bool,
-    /// Whether the target table computes this column, so that it cannot be inserted.
-    pub is_generated: bool,
+    accepts_numbers: bool,
+    /// Whether the target table declares this column for integers, reals or booleans.
+    pub expects_numbers: bool,
+    /// Whether the column is left out of the INSERT statements.
+    pub is_skipped: bool,
+    /// The decimal mark from which the numbers are converted, if they are not in SQLite's notation.
+    pub decimal_mark: Option<DecimalMark>,
+    pub marks: MarkEvidence,
+    /// The first unquoted cell that is not a number after its conversion.
+    pub first_unquoted_text: Option<Example>,
+    /// The first cell that is text because of its syntax. Recorded only if the column expects numbers.
+    pub first_quoted_text: Option<Example>,
+    /// Whether any cell has a value.
+    pub has_values: bool,
     /// The first number that would be altered if SQLite stored it as a number, e.g. `9.50` in a CSV file, which reads
     /// back as `9.5`. A column that contains such a number is stored as TEXT, unless its scale is fixed.
     first_inexact_number: Option<String>,
@@ -61,9 +92,69 @@ pub struct Column {
 }
 
 impl Column {
-    pub fn infer_type_from_cell(&mut self, cell: &Field<'_>) {
+    /// Creates a column that has no cells yet. A column that is declared with a text type remains TEXT.
+    pub fn new(name: &str, declared: &[DeclaredColumn], decimal_mark: Option<DecimalMark>) -> Column {
+        let declared = declared.iter().find(|column| column.name.eq_ignore_ascii_case(name));
+        let sql_type = declared.map_or("", |column| &column.sql_type);
+        // Apply SQLite's rules for determining whether a declared column type has TEXT affinity.
+        let is_text = !sql_type.contains("INT") && ["CHAR", "CLOB", "TEXT"].iter().any(|word| sql_type.contains(word));
+        Column {
+            name: name.to_owned(),
+            kind: if is_text { ColumnType::Text } else { ColumnType::Empty },
+            declared: declared.cloned(),
+            accepts_numbers: declared.is_some() && !is_text,
+            expects_numbers: !is_text && is_number_type(sql_type),
+            is_skipped: declared.is_some_and(|column| column.is_generated),
+            decimal_mark,
+            ..Column::default()
+        }
+    }
+
+    /// Returns the declared type in upper case, which is empty for a new column.
+    pub fn declared_type(&self) -> &str {
+        self.declared.as_ref().map_or("", |column| &column.sql_type)
+    }
+
+    /// Returns whether any cell is a number.
+    pub fn has_numbers(&self) -> bool {
+        self.scale != Scale::Unknown
+    }
+
+    /// Replaces `field` with the value that it means in this column. `null` is the user's text for NULL.
+    pub fn convert(&self, field: &mut Field<'_>, null: Option<&str>) {
+        let text: &str = match field {
+            Field::Untyped(text) | Field::Typed(CellValue::Text(text)) if null == Some(text) => {
+                return *field = Field::Typed(CellValue::Null);
+            }
+            Field::Quoted(text) if null == Some(text) => return *field = Field::Typed(CellValue::Null),
+            // SQLite would convert such text anyway, and would take `"1.200"` for 1.2.
+            Field::Quoted(text) if self.expects_numbers && is_plain_number(text) => {
+                *field = Field::Untyped((*text).into());
+                return self.convert(field, null);
+            }
+            Field::Untyped(text) if self.expects_numbers || self.decimal_mark.is_some() => text,
+            _ => return,
+        };
+        if let Some(number) = self.decimal_mark.and_then(|mark| mark.normalize(text.trim())) {
+            return *field = Field::Untyped(number.into());
+        }
+        // Nearly all cells are numbers already.
+        if !self.expects_numbers || matches!(text.as_bytes(), [b'0'..=b'9'] | [b'0'..=b'9' | b'-', .., b'0'..=b'9']) {
+            return;
+        }
+        *field = match text.trim() {
+            text if text.is_empty() || is_missing_marker(text) => Field::Typed(CellValue::Null),
+            text if sql_syntax::is_one_of(text, &TRUE_WORDS) => Field::Typed(CellValue::Bool(true)),
+            text if sql_syntax::is_one_of(text, &FALSE_WORDS) => Field::Typed(CellValue::Bool(false)),
+            text => Field::Untyped(text.to_owned().into()),
+        };
+    }
+
+    /// Records a converted cell, which is on `line`.
+    pub fn infer_type_from_cell(&mut self, cell: &Field<'_>, line: u64) {
+        self.has_values |= !matches!(cell, Field::Typed(CellValue::Null) | Field::Missing);
         let (kind, text, is_exact) = match cell {
-            Field::Typed(CellValue::Null) => return,
+            Field::Typed(CellValue::Null) | Field::Missing => return,
             Field::Untyped(text) if is_missing_marker(text) => return,
             // The JSON syntax already identifies this cell as a number, so only its value must be preserved, not its
             // formatting.
@@ -72,11 +163,20 @@ impl Column {
                 *text,
                 value_round_trips(text),
             ),
-            Field::Untyped(text) => (
-                numeric_type(text).unwrap_or(ColumnType::Text),
-                *text,
-                text_round_trips(text),
-            ),
+            Field::Untyped(text) => {
+                let kind = numeric_type(text).unwrap_or(ColumnType::Text);
+                self.record_notation(text, kind, line);
+                (kind, &**text, kind != ColumnType::Text && text_round_trips(text))
+            }
+            Field::Quoted(text) => {
+                if self.expects_numbers && self.first_quoted_text.is_none() {
+                    self.first_quoted_text = Some(Example {
+                        line,
+                        text: (*text).to_owned(),
+                    });
+                }
+                (ColumnType::Text, "", true)
+            }
             Field::Typed(CellValue::Bool(_)) => (ColumnType::Integer, "", true),
             Field::Typed(CellValue::Text(_)) => (ColumnType::Text, "", true),
             Field::Typed(CellValue::Blob(_)) => (ColumnType::Blob, "", true),
@@ -99,8 +199,22 @@ impl Column {
         }
     }
 
+    fn record_notation(&mut self, text: &str, kind: ColumnType, line: u64) {
+        if kind == ColumnType::Integer || self.marks.first_text.is_some() && !self.expects_numbers {
+            return;
+        }
+        let is_plain = kind == ColumnType::Real || is_plain_number(text);
+        self.marks.add(text, is_plain, line);
+        if !is_plain && self.first_unquoted_text.is_none() {
+            self.first_unquoted_text = Some(Example {
+                line,
+                text: text.to_owned(),
+            });
+        }
+    }
+
     /// Returns whether the column is stored as TEXT.
-    fn is_text(&self) -> bool {
+    pub fn is_text(&self) -> bool {
         matches!(self.kind, ColumnType::Text | ColumnType::Empty) || self.example_of_altered_number().is_some()
     }
 
@@ -162,5 +276,5 @@ impl Column {
 
 /// Returns whether `text` is one of [`MISSING_VALUE_MARKERS`]. Checking the first byte rules out most cells quickly.
 fn is_missing_marker(text: &str) -> bool {
-    matches!(text.as_bytes().first(), Some(b'N' | b'n')) && MISSING_VALUE_MARKERS.contains(&text)
+    matches!(text.as_bytes().first(), Some(b'N' | b'n' | b'#')) && MISSING_VALUE_MARKERS.contains(&text)
 }

@@ -158,7 +158,8 @@ impl Import<'_> {
 
     /// Returns the error that ends the import because of the row with index `row`.
     fn fail_at_row(&self, row: u64, error: &str) -> Result<BatchOutcome, ClientError> {
-        let line = self.open_at_row(row)?.next_row_line_number();
+        let mut rows = self.open_at_row(row)?;
+        let line = rows.next_row(&mut Vec::new())?.map_or(0, |row| row.line);
         Err(ClientError::Request(format!(
             "line {line}: {error}. Nothing was imported"
         )))

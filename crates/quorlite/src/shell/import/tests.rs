@@ -17,19 +17,56 @@ const UNLIMITED: BatchLimit = BatchLimit {
 };
 
 fn scan_file_contents(suffix: &str, text: &str, null: Option<&str>) -> Result<(ImportFile, ImportPlan), ClientError> {
+    let options = FileOptions {
+        null: null.map(str::to_owned),
+        ..FileOptions::default()
+    };
+    scan_for_table(suffix, text, options, "")
+}
+
+/// Scans a file for an existing table, whose `columns` are like `id INTEGER, name TEXT`.
+fn scan_for_table(
+    suffix: &str,
+    text: &str,
+    options: FileOptions,
+    columns: &str,
+) -> Result<(ImportFile, ImportPlan), ClientError> {
+    let columns = Vec::from_iter(columns.split(", ").filter_map(|column| column.split_once(' ')));
+    let declared = Vec::from_iter(columns.iter().map(|(name, sql_type)| DeclaredColumn {
+        name: (*name).to_owned(),
+        sql_type: (*sql_type).to_owned(),
+        default_sql: "NULL".to_owned(),
+        is_generated: false,
+    }));
+    let names = Vec::from_iter(columns.iter().map(|(name, _)| *name));
     let file = write_temp_file(suffix, text);
-    let source = ImportFile::new(file.path().to_str().unwrap(), null, None)?;
-    let plan = ImportPlan::scan(&source, &[])?;
+    let mut source = ImportFile::new(file.path().to_str().unwrap(), options, &names)?;
+    let plan = ImportPlan::scan(&mut source, &declared)?;
     // Keep the file, because some tests read it again after the scan.
     let _ = file.keep().unwrap();
     Ok((source, plan))
 }
 
+/// Returns the columns and the values that a CSV file inserts into a table with `columns`, or the error.
+fn import_csv(text: &str, columns: &str) -> String {
+    match scan_for_table(".csv", text, FileOptions::default(), columns) {
+        Ok((source, plan)) => build_statements(&source, &plan)[1]
+            .as_str()
+            .unwrap()
+            .replace("INSERT INTO t", ""),
+        Err(error) => error.to_string(),
+    }
+}
+
 fn generate_statements(suffix: &str, text: &str, null: Option<&str>) -> serde_json::Value {
     let (source, plan) = scan_file_contents(suffix, text, null).unwrap();
+    build_statements(&source, &plan)
+}
+
+fn build_statements(source: &ImportFile, plan: &ImportPlan) -> serde_json::Value {
     let target = TargetTable {
         name: "t",
-        plan: &plan,
+        plan,
         setup: Some(plan.create_table_sql("t")),
     };
     let counter = ProgressCounter::new(None, ProgressUnit::Rows);
@@ -110,9 +147,9 @@ fn missing_markers_are_null_only_in_numeric_columns() {
 
 #[test]
 fn detects_spreadsheet_separators() {
-    for text in ["a;b\n1;2,5\n", "a\tb\n1\t2,5\n"] {
+    for text in ["a;b\n1;2,5\n", "a\tb\n1\t2,5\n", "a|b\r1|2,5\r"] {
         let statements = generate_statements(".csv", text, None);
-        assert_eq!(statements[1], "INSERT INTO t(a,b) VALUES(1,'2,5')", "{text}");
+        assert_eq!(statements[1], "INSERT INTO t(a,b) VALUES(1,2.5)", "{text}");
     }
     assert_eq!(
         generate_statements(".csv", "a\n1;2\n", None)[1],
@@ -125,7 +162,7 @@ fn detects_spreadsheet_separators() {
     ] {
         assert_eq!(
             generate_statements(".csv", text, None)[1],
-            "INSERT INTO t(a,b) VALUES(1,'2,5')",
+            "INSERT INTO t(a,b) VALUES(1,2.5)",
             "{text}"
         );
     }
@@ -245,4 +282,99 @@ fn repeated_column_names_are_renamed() {
             "INSERT INTO t(a,\"A:1\",\"a:2\") VALUES(1,2,3)"
         );
     }
+}
+
+#[test]
+fn layout_of_spreadsheets_and_typed_files_is_ignored() {
+    for text in [
+        "id , name\n1, bolt\n",
+        "id,name,,\r\n,,,\r\n1,bolt,,\r\n \r\n,,,\r\n",
+        "\"id\",\"name\",\"\"\n\"1\",\"bolt\",\"\"\n\"\",\"\",\"\"\n",
+        "Parts\nid,name\n1,bolt\n",
+        "Parts, March;\n;\nid;name\n1;bolt\n",
+    ] {
+        assert_eq!(import_csv(text, ""), "(id,name) VALUES(1,'bolt')", "{text}");
+    }
+    let (_, plan) = scan_file_contents(".csv", "Parts,,\nid,name,\n1,bolt,\n,,\n", None).unwrap();
+    let notes = plan.notes.join("\n");
+    assert!(
+        ["title", "1 row whose", "column 3"]
+            .iter()
+            .all(|note| notes.contains(note)),
+        "{notes}"
+    );
+    assert_eq!(
+        import_csv("Parts\na;b\nx;y\n", "a TEXT, b TEXT"),
+        "(a,b) VALUES('x','y')"
+    );
+    assert_eq!(
+        import_csv("tags\na;b\nx;y\n", "tags TEXT"),
+        "(tags) VALUES('a;b'),('x;y')"
+    );
+    assert_eq!(
+        import_csv("id,\"a b\"\n1,\"\"\n2,\n", ""),
+        "(id,\"a b\") VALUES(1,''),(2,NULL)"
+    );
+}
+
+#[test]
+fn malformed_and_ambiguous_files_are_rejected_with_their_cause() {
+    for (text, columns, reason) in [
+        (
+            "a,b\n1,\"x\n2,y\n3,\"z\n",
+            "",
+            "line 2: a quoted field has no closing quote",
+        ),
+        ("a,b\r\n\r\n1,\"x\"y\r\n", "", "line 3: a quoted field"),
+        ("a, b\n1, \"x\"\n", "", "line 2: a space precedes the opening quote"),
+        ("a;b\n1;2\n3\n", "", "line 3: found 1 fields"),
+        ("Parts\na;b\nx;y\n", "", "line 1 may be a title"),
+        ("Parts,March\na,b,c\n1,2,3\n", "", "remove any title"),
+        ("a\0,\0b\0", "", "--encoding utf-16le"),
+        ("PK\x03\x04", "", "save the sheet as CSV"),
+        (
+            "a\n1\n12 pcs\n",
+            "a INT",
+            "line 3: \"12 pcs\" is not a valid value for the INT column a",
+        ),
+        (
+            "a;b\nx;4,75\ny;4.5\n",
+            "b REAL",
+            "line 2: \"4,75\" is not a valid value",
+        ),
+        ("a;b\nx;1.200\n", "b REAL", "line 2: 1.200 in the column b"),
+        ("a;b\nx;1.234\n", "b INTEGER", "--decimal-mark"),
+        ("a,b\nx,\"1.200\"\n", "b INTEGER", "--decimal-mark"),
+        ("a\tb\nx\t1,200\n", "b REAL", "--decimal-mark"),
+    ] {
+        let error = import_csv(text, columns);
+        assert!(error.contains(reason), "{text}: {error}");
+    }
+}
+
+#[test]
+fn numbers_and_booleans_are_converted_only_if_their_meaning_is_clear() {
+    for (text, columns, values) in [
+        ("a;b\n1.200;4,75\n12.000;0,25\n", "", "(1200,4.75),(12000,0.25)"),
+        (
+            "a;b\n1.200;1.234,5\n7;-3\n",
+            "a INT, b DECIMAL(9,2)",
+            "(1200,1234.5),(7,-3)",
+        ),
+        ("a\tb\n1,200\t4.5\n", "a INT", "(1200,4.5)"),
+        ("a,b\n1.200,x\n", "a REAL", "(1.200,'x')"),
+        ("a;b\n1.200;x\n", "", "('1.200','x')"),
+        ("a;b\n1,10;1,5\n1,1;x\n", "", "('1,10','1,5'),('1,1','x')"),
+        ("a,b\nTRUE, 5 \nno,#N/A\n", "a BOOLEAN, b INT", "(1,5),(0,NULL)"),
+        ("a,b\n\"true\",\"4,75\"\n", "a BOOLEAN, b REAL", "('true','4,75')"),
+        ("a;b\n2026-03-01;true\n", "a DATE, b JSON", "('2026-03-01','true')"),
+    ] {
+        assert_eq!(import_csv(text, columns), format!("(a,b) VALUES{values}"), "{text}");
+    }
+    let options = FileOptions {
+        decimal_mark: Some(DecimalMark::Comma),
+        ..FileOptions::default()
+    };
+    let (source, plan) = scan_for_table(".csv", "a\n1.200\n", options, "a INT").unwrap();
+    assert_eq!(build_statements(&source, &plan)[1], "INSERT INTO t(a) VALUES(1200)");
 }

@@ -1,6 +1,6 @@
 //! Tests for detecting multi-line statements in line mode (piped input when the shell is invoked as `rqlite`).
 
-use std::io::{Seek as _, Write as _};
+use std::io::Write as _;
 
 use super::*;
 
