@@ -17,6 +17,7 @@ use std::time::{Duration, SystemTime};
 
 use chrono::{SecondsFormat, Utc};
 use common::duration::format_duration;
+use common::text::read_pem_file;
 use metrics::{Counter, Registry};
 use net::tls::{self, TrustStore};
 use opentelemetry_proto::tonic::collector::metrics::v1::metrics_service_client::MetricsServiceClient;
@@ -185,7 +186,7 @@ fn build_endpoint(options: &OtlpOptions) -> Result<Endpoint, Error> {
     if let Some((cert, key)) = &options.cert_and_key {
         // Unlike tonic's errors, these name the invalid file.
         tls::read_cert_and_key(cert, key)?;
-        config = config.identity(Identity::from_pem(std::fs::read(cert)?, std::fs::read(key)?));
+        config = config.identity(Identity::from_pem(read_pem_file(cert)?, read_pem_file(key)?));
     }
     let authorities = match &options.ca {
         _ if options.skips_verification => None,

@@ -100,9 +100,9 @@ pub const READINGS: &[Reading] = &[
     counter("write_latency", "le_100000us", Count, Sum(&[r#"quorlite_write_duration_seconds_bucket{le="0.1"}"#]), "Writes that took at most 100 ms."),
     counter("write_latency", "le_200000us", Count, Sum(&[r#"quorlite_write_duration_seconds_bucket{le="0.2"}"#]), "Writes that took at most 200 ms."),
     counter("write_latency", "le_500000us", Count, Sum(&[r#"quorlite_write_duration_seconds_bucket{le="0.5"}"#]), "Writes that took at most 500 ms."),
-    counter("write_latency", "le_1000000us", Count, Sum(&[r#"quorlite_write_duration_seconds_bucket{le="1.0"}"#]), "Writes that took at most 1000 ms."),
-    counter("write_latency", "le_5000000us", Count, Sum(&[r#"quorlite_write_duration_seconds_bucket{le="5.0"}"#]), "Writes that took at most 5000 ms."),
-    counter("write_latency", "le_30000000us", Count, Sum(&[r#"quorlite_write_duration_seconds_bucket{le="30.0"}"#]), "Writes that took at most 30000 ms."),
+    counter("write_latency", "le_1000000us", Count, Sum(&[r#"quorlite_write_duration_seconds_bucket{le="1"}"#]), "Writes that took at most 1000 ms."),
+    counter("write_latency", "le_5000000us", Count, Sum(&[r#"quorlite_write_duration_seconds_bucket{le="5"}"#]), "Writes that took at most 5000 ms."),
+    counter("write_latency", "le_30000000us", Count, Sum(&[r#"quorlite_write_duration_seconds_bucket{le="30"}"#]), "Writes that took at most 30000 ms."),
     counter("write_latency", "all", Count, Sum(&[r#"quorlite_write_duration_seconds_bucket{le="+Inf"}"#]), "Writes that this node has timed as the leader."),
 ];
 

@@ -26,8 +26,8 @@ pub(super) fn read_options(parsed: &ParsedArgs) -> Result<QueryLogOptions, Strin
         "stderr" => (Some(Duration::ZERO), true),
         path => {
             let invalid = |reason: String| format!("could not read -query-log file {path}: {reason}");
-            let text = std::fs::read(path).map_err(|error| invalid(error.to_string()))?;
-            let file: QueryLogFile = serde_json::from_slice(&text).map_err(|error| invalid(error.to_string()))?;
+            let text = common::text::read_file(path).map_err(|error| invalid(error.to_string()))?;
+            let file: QueryLogFile = serde_json::from_str(&text).map_err(|error| invalid(error.to_string()))?;
             let threshold = parse_min_duration(file.min_duration).map_err(invalid)?;
             (Some(threshold), file.no_expanded_sql != Some(true))
         }

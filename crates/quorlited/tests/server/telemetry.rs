@@ -131,10 +131,11 @@ async fn query_log_has_one_line_for_each_statement() {
         .await;
     server.post("/db/execute", &insert("two\nlines")).await;
     server.post("/db/execute?queue&wait", &insert("queued")).await;
-    let begin = r#"["BEGIN", ["INSERT INTO pet VALUES(?)", "in a transaction"], "SELECT 7"]"#;
-    server
-        .send(Method::POST, "/db/request", &[("x-quorlite-session", "new")], begin)
-        .await;
+    let begun = server.post("/db/transaction", "").await.json();
+    let headers = [("x-quorlite-transaction", begun["transaction"].as_str().unwrap())];
+    let statements = r#"[["INSERT INTO pet VALUES(?)", "in a transaction"], "SELECT 7"]"#;
+    server.send(Method::POST, "/db/request", &headers, statements).await;
+    server.send(Method::POST, "/db/transaction/commit", &headers, "").await;
     for path in ["/db/execute", "/db/query"] {
         server.post(path, r#"["SELECT unprepared"]"#).await;
     }

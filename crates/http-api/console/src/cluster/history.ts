@@ -41,8 +41,7 @@ function toMetrics(groups: History["values"][number]["values"], at: number): Met
       if (series) metrics.set(series[0], Number(value) / series[1]);
       if (group !== "write_latency") continue;
       // The name is `all`, or a bound such as `le_500us`.
-      const seconds = Number.parseInt(name.slice("le_".length), 10) / 1e6;
-      const bound = name === "all" ? "+Inf" : Number.isInteger(seconds) ? seconds.toFixed(1) : seconds;
+      const bound = name === "all" ? "+Inf" : Number.parseInt(name.slice("le_".length), 10) / 1e6;
       metrics.set(`quorlite_write_duration_seconds_bucket{le="${bound}"}`, Number(value));
     }
   }

@@ -154,12 +154,11 @@ es_total",1],"store.files.database_size":["quorlite_database_bytes",1],"store.fi
 l_bytes",1],"store.reads":["quorlite_reads_total",1],"transactions.committed":['quorlite_transactions_total{outcome="committed"}',1],"transactions.conflicts":['\
 quorlite_transactions_total{outcome="conflict"}',1],"write_lock.held_time":["quorlite_write_lock_held_seconds_total",1e3],"write_lock.wait_time":["quorlite_writ\
 e_lock_wait_seconds_total",1e3]};function sa(e,t){let n=new Map([["at",t]]);n.set("quorlite_raft_is_leader",+(e.raft?.role==="Leader"));for(let[o,i]of Object.entries(
-e))for(let[s,a]of Object.entries(i)){let l=oa[`${o}.${s}`];if(l&&n.set(l[0],Number(a)/l[1]),o!=="write_latency")continue;let c=Number.parseInt(s.slice(3),10)/1e6,
-p=s==="all"?"+Inf":Number.isInteger(c)?c.toFixed(1):c;n.set(`quorlite_write_duration_seconds_bucket{le="${p}"}`,Number(a))}return n}function ia(e,t){let n=s=>t+
-(Date.parse(s)-Date.parse(e.time))/1e3,o=e.values.map(s=>sa(s.values,n(s.timestamp)));return{points:Array.from({length:se},(s,a)=>{let l=t-(se-a)*Be,c=o.findIndex(
-f=>(f.get("at")??0)>=l),p=c<0?o.length-1:c,u=Math.abs((o[p]?.get("at")??0)-l)<=Ho;return Ht(u?o.slice(Math.max(0,p-1),p+1):[])}),newest:o.slice(-1)}}async function Fo(){
-let e=Date.parse(await re("/status?key=node.current_time")),t=new Date(e-(se*Be+Ho)*1e3).toISOString();return ia(await re(`/metrics/samples?since=${t}`),Date.now()/
-1e3)}var A=x(null),U=x([]),Ge=x([]),ct=x(null),vr=x(null),lt=x([]),Ve=x({user:null,permissions:["all"]}),Re=x(!1),D=x(null),br=new Map,P=_e(()=>A.value?.store.node_id??
+e))for(let[s,a]of Object.entries(i)){let l=oa[`${o}.${s}`];if(l&&n.set(l[0],Number(a)/l[1]),o!=="write_latency")continue;let c=s==="all"?"+Inf":Number.parseInt(
+s.slice(3),10)/1e6;n.set(`quorlite_write_duration_seconds_bucket{le="${c}"}`,Number(a))}return n}function ia(e,t){let n=s=>t+(Date.parse(s)-Date.parse(e.time))/
+1e3,o=e.values.map(s=>sa(s.values,n(s.timestamp)));return{points:Array.from({length:se},(s,a)=>{let l=t-(se-a)*Be,c=o.findIndex(f=>(f.get("at")??0)>=l),p=c<0?o.
+length-1:c,u=Math.abs((o[p]?.get("at")??0)-l)<=Ho;return Ht(u?o.slice(Math.max(0,p-1),p+1):[])}),newest:o.slice(-1)}}async function Fo(){let e=Date.parse(await re(
+"/status?key=node.current_time")),t=new Date(e-(se*Be+Ho)*1e3).toISOString();return ia(await re(`/metrics/samples?since=${t}`),Date.now()/1e3)}var A=x(null),U=x([]),Ge=x([]),ct=x(null),vr=x(null),lt=x([]),Ve=x({user:null,permissions:["all"]}),Re=x(!1),D=x(null),br=new Map,P=_e(()=>A.value?.store.node_id??
 ""),X=_e(()=>U.value.find(e=>e.leader&&e.reachable)?.id??A.value?.store.leader?.node_id??""),ze=_e(()=>P.value!==""&&X.value===P.value),Qe=_e(()=>U.value.some(e=>e.
 id===P.value&&!e.voter&&!e.catching_up)),ut=_e(()=>A.value!==null&&X.value===""&&D.value===null),Cn=e=>Ge.value.some(t=>t.name===e),k=e=>Ve.value.permissions.some(
 t=>t==="all"||t===e),aa=2e3,la=5e3,Ft=_e(()=>Math.max(A.value?.store.raft?.commit_index??0,...U.value.filter(e=>!e.quarantine).map(e=>e.applied_index??0)));function Je(e){
