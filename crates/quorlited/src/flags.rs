@@ -476,7 +476,7 @@ pub const ALL_FLAGS: &[Flag] = &[
     supported_flag("raft-reap-node-timeout", Duration, "0s", "automatically remove a voter that has been unreachable for this long; disabled if not set"),
     supported_flag("raft-reap-read-only-node-timeout", Duration, "0s", "automatically remove a read replica that has been unreachable for this long; disabled if not set"),
     supported_flag("cluster-connect-timeout", Duration, "30s", "timeout for connecting to another node"),
-    flag_with_support("node-max-request-size", Int, "1073741824", "maximum size in bytes of a request from another node", FlagSupport::Ignored("loads of any size are streamed between nodes")),
+    flag_with_support("node-max-request-size", Int, "1073741824", "maximum size of a request from another node; negative means unlimited", FlagSupport::Ignored("loads of any size are streamed between nodes")),
     // Raft and database tuning.
     supported_flag("raft-log-level", Text, "WARN", "log level: ERROR, WARN, INFO or DEBUG; informational messages such as leader changes are logged at every \
          level except ERROR"),
