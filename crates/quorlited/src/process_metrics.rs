@@ -19,10 +19,11 @@ use crate::logging;
 /// Registers the collector. `tls_ports` contains the acceptors of the ports that use TLS, by port name.
 pub fn register(
     registry: &Registry,
-    store: Config,
-    access: Arc<AccessControl>,
-    tls_ports: Vec<(&'static str, tls::Acceptor)>,
+    store: &Config,
+    access: &Arc<AccessControl>,
+    tls_ports: &[(&'static str, tls::Acceptor)],
 ) {
+    let (store, access, tls_ports) = (store.clone(), Arc::clone(access), tls_ports.to_vec());
     let started_at = Instant::now();
     registry.collect(move |scrape| {
         scrape.gauge_family(

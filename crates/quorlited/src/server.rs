@@ -153,12 +153,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let metrics = metrics::Registry::default();
     let exporter = create_exporter(&config, &metrics)?;
     let listeners = Listeners::bind(&mut config, &cluster_id, &secrets, fd_budget, &metrics).await?;
-    process_metrics::register(
-        &metrics,
-        config.store.clone(),
-        Arc::clone(&access),
-        listeners.tls_ports.clone(),
-    );
+    process_metrics::register(&metrics, &config.store, &access, &listeners.tls_ports);
     let (ingress, batches) = Ingress::new(config.service.clone(), Arc::clone(&access), metrics.clone());
     let join_method = JoinMethod::from_config(&config)?;
     warn_if_open_to_network(&config, &listeners);
