@@ -39,6 +39,21 @@ async fn write_once_bucket_receives_backups_after_a_restart() {
     assert!(!second.has_problem("backup_deletion_failing"));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn retained_claims_do_not_keep_expired_backups() {
+    let fixture = Fixture::start(&format!(r#"{TIMESTAMPED} "keep_last": 1,"#)).await;
+    fixture.bucket.limit_faults_to("-claim-");
+    fixture.bucket.deny_deletions(true);
+    fixture.write("CREATE TABLE t(v)").await;
+    for _ in 0..3 {
+        fixture.write("INSERT INTO t VALUES(1)").await;
+        fixture.back_up().await;
+    }
+    assert_eq!(fixture.find_objects("_main.gz").len(), 1);
+    assert!(!fixture.has_problem("backup_deletion_failing"));
+    fixture.assert_newest_is_current().await;
+}
+
 #[tokio::test]
 async fn check_reports_whether_the_configuration_needs_overwrites() {
     let bucket = TestBucket::start().await;

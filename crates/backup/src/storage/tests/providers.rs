@@ -46,6 +46,57 @@ async fn uploads_and_copies_on_the_server_name_the_encryption_key() {
     }
 }
 
+#[test]
+fn invalid_encryption_settings_fail_only_a_backup_file() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let account = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(account.path(), r#"{"disable_oauth": true}"#).unwrap();
+    let location = format!(
+        r#""bucket": "b", "path": "p", "name": "p", "access_key_id": "k", "secret_access_key": "s", "credentials_path": "{}""#,
+        account.path().display()
+    );
+    for (kind, fields, is_valid) in [
+        ("s3", r#""server_side_encryption": "aws:kms:dsse""#, true),
+        ("s3", r#""server_side_encryption": "", "sse_kms_key_id": """#, true),
+        ("s3", r#""server_side_encryption": "aes256""#, false),
+        (
+            "s3",
+            r#""server_side_encryption": "AES256", "sse_kms_key_id": "k""#,
+            false,
+        ),
+        ("s3", r#""sse_kms_key_id": "k""#, false),
+        (
+            "gcs",
+            r#""kms_key_name": "projects/p/locations/l/keyRings/r/cryptoKeys/k""#,
+            true,
+        ),
+        (
+            "gcs",
+            r#""kms_key_name": "projects//locations/l/keyRings/r/cryptoKeys/k""#,
+            false,
+        ),
+        (
+            "gcs",
+            r#""kms_key_name": "projects/p/locations/l/keyRings/r/cryptoKeys/k/cryptoKeyVersions/1""#,
+            false,
+        ),
+    ] {
+        let text = format!(r#"{{"type": "{kind}", "interval": "1h", "sub": {{{location}, {fields}}}}}"#);
+        std::fs::write(file.path(), text).unwrap();
+        assert_eq!(crate::AutoBackup::read(file.path()).is_ok(), is_valid, "{fields}");
+        crate::AutoRestore::read(file.path()).unwrap();
+    }
+}
+
+#[test]
+fn names_of_rqlites_own_files_are_rejected_in_any_case() {
+    for name in ["metadata.JSON", "METADATA.json.tmp", ".Touch"] {
+        let sub = format!(r#"{{"dir": "/backups", "name": "{name}"}}"#);
+        let error = try_open_destination("file", &sub, TEST_TIMEOUT).unwrap_err();
+        assert!(error.contains("must not be one of"), "{error}");
+    }
+}
+
 #[tokio::test]
 async fn upload_to_google_continues_after_the_persisted_bytes() {
     let server = TestBucket::start().await;
