@@ -377,6 +377,16 @@ test("CSV and JSON distinguish NULL, empty strings, numbers, text and BLOBs", ()
   );
 });
 
+test("exported text stays text", () => {
+  const rows: Cell[][] = [
+    ["true", "=1+1"],
+    [null, null],
+  ];
+  assert.equal(formatRows("csv", ["a", "b;c"], rows, ["boolean", "text"]), 'a,"b;c"\r\n"true",=1+1\r\n\\N,\\N\r\n');
+  assert.equal(formatRows("spreadsheet", ["a", "b"], [[-1, "=1+1"]]), "\ufeffa,b\r\n-1,'=1+1\r\n");
+  assert.equal(formatRows("markdown", ["a_b"], [["<i>_c_|"]]), "| a_b |\n| --- |\n| \\<i\\>\\_c\\_\\| |\n");
+});
+
 test("a point has the utilization of the write lock and the conflicts", () => {
   const sample = (at: number) =>
     new Map([

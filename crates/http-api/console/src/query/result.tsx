@@ -252,7 +252,7 @@ function Footer({ result, settings }: { result: Result; settings: Settings }) {
     ),
   };
   const copyAs = (format: "csv" | "json" | "markdown") => () =>
-    copyToClipboard(formatRows(format, columns, rows), `${pluralize(rows.length, "row")} copied.`);
+    copyToClipboard(formatRows(format, columns, rows, result.types), `${pluralize(rows.length, "row")} copied.`);
   return (
     <div class="foot">
       <span role="status">
@@ -279,6 +279,7 @@ function Footer({ result, settings }: { result: Result; settings: Settings }) {
             label="Download all rows"
             actions={() => [
               { name: "Download CSV", run: () => void downloadResult("csv", result) },
+              { name: "Download for a spreadsheet", run: () => void downloadResult("spreadsheet", result) },
               { name: "Download JSON", run: () => void downloadResult("json", result) },
             ]}
           >

@@ -34,6 +34,7 @@ export interface Result {
   statement: Statement;
   state: "running" | "done" | "truncated" | "failed";
   columns: string[];
+  types: string[];
   rows: Cell[][];
   /** The number of rows received so far. */
   count: number;
@@ -108,6 +109,7 @@ function newResult(part: ParsedStatement, statement: Statement, level: Level): R
     statement,
     state: "running",
     columns: [],
+    types: [],
     rows: [],
     count: 0,
     error: "",
@@ -123,10 +125,11 @@ function newResult(part: ParsedStatement, statement: Statement, level: Level): R
 function rowCollector(all: Result[], startedAt: number, isLimited: boolean) {
   let size = 0;
   let isRedrawScheduled = false;
-  return (index: number, header: { columns: string[] }, rows: Cell[][]): boolean => {
+  return (index: number, header: { columns: string[]; types: string[] }, rows: Cell[][]): boolean => {
     const result = all[index];
     if (!result) return true;
     result.columns = header.columns;
+    result.types = header.types;
     const remainingRows = isLimited ? ROWS_MAX - result.rows.length : Infinity;
     for (const row of rows.length > remainingRows ? rows.slice(0, remainingRows) : rows) result.rows.push(row);
     size += rows.reduce(
