@@ -167,7 +167,7 @@ fn run_command(session: &mut Session, command: &DotCommand, argument: &str) -> R
     // These errors quote their arguments, and a URL may have been pasted in place of a file name.
     (command.run)(session, argument).map_err(|error| match error {
         ClientError::Usage(_) | ClientError::File { .. } => {
-            let arguments = argument.split_whitespace().chain([argument]);
+            let arguments = [argument, &split_first_word(argument).0];
             ClientError::Usage(common::secrets::hide_secrets(&error.to_string(), arguments))
         }
         error => error,

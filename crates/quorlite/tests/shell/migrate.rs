@@ -172,6 +172,29 @@ fn files_run_once_in_numeric_order_and_must_not_change() {
 }
 
 #[test]
+fn applied_file_is_recognized_with_other_line_ends_and_under_another_name() {
+    let node = Node::start();
+    let directory = Directory::new(&[("1_a.sql", "CREATE TABLE t(n);\n"), ("1_a_down.sql", "DROP TABLE t;\n")]);
+    directory.write("2_b.sql", "INSERT INTO t VALUES('a\r\nb');\r\n");
+    assert_eq!(
+        summarize(&directory.run(node.port, &[])),
+        ["applied 1_a", "applied 2_b"]
+    );
+    assert_eq!(node.execute("SELECT length(n) AS n FROM t"), "n\n3\n");
+    directory.write("1_a.sql", "\u{feff}CREATE TABLE t(n);\r\n");
+    directory.write("2_b.sql", "INSERT INTO t VALUES('a\nb');\n");
+    // Release 0.3.0 recorded the hash of the file's bytes.
+    let hash = ring::digest::digest(&ring::digest::SHA256, b"INSERT INTO t VALUES('a\r\nb');\r\n");
+    node.execute(&format!(
+        "UPDATE quorlite_migrations SET checksum = '{}' WHERE name = '2_b'",
+        hex::encode(hash)
+    ));
+    assert!(summarize(&directory.run(node.port, &[])).is_empty());
+    std::fs::rename(directory.0.path().join("2_b.sql"), directory.0.path().join("3_b.sql")).unwrap();
+    assert_error_contains(&directory.run(node.port, &[]), "3_b.sql was already applied as 2_b");
+}
+
+#[test]
 fn an_invalid_file_is_rejected_before_anything_runs() {
     let node = Node::start();
     for (name, content, message) in [
@@ -179,6 +202,24 @@ fn an_invalid_file_is_rejected_before_anything_runs() {
         ("1_a/migration.sql", b"SELECT 1", "two migrations are named 1_a"),
         ("2.sql", b"SELECT 'M\xfcller'", "valid UTF-8"),
         ("2.sql", b"DELETE FROM t\0 WHERE 0", "NUL character"),
+        (
+            "2.sql",
+            b"BEGIN;\nDELETE FROM t;",
+            "2.sql:1: the transaction has no COMMIT",
+        ),
+        (
+            "2.sql",
+            b"SELECT 1;\n/* a *\nSELECT 2;",
+            "2.sql:2: the comment has no closing",
+        ),
+        ("2.sql", b"-- Up\nSELECT 1;\n-- Down\nDROP TABLE t;", "down migration"),
+        (
+            "1_undo.sql",
+            b"DROP TABLE t",
+            "may revert the migration with the same number",
+        ),
+        ("2.sql.txt", b"SELECT 1", "looks like a migration"),
+        ("2_b/up.sql", b"SELECT 1", "looks like a migration"),
         (
             "2.sql",
             b"BEGIN;\nROLLBACK;",

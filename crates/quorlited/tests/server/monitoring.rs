@@ -160,6 +160,16 @@ async fn slow_query_is_logged_with_its_plan() {
 }
 
 #[tokio::test]
+async fn control_characters_in_a_log_record_are_escaped() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start(&dir, &["-slow-query-threshold", "1ns"]).await;
+    server
+        .post_text("/db/query", r#"["SELECT 1 AS [\u001bc]\nWHERE 1"]"#)
+        .await;
+    server.wait_for_log(r"[\u{1b}c]\nWHERE 1").await;
+}
+
+#[tokio::test]
 async fn slow_delete_is_logged_with_the_scans_of_its_foreign_keys() {
     let (_temp_dir, dir) = temp_data_dir();
     let server = TestServer::start(&dir, &["-fk", "-slow-query-threshold", "1ns"]).await;

@@ -180,7 +180,7 @@ async fn empty_statement_list_is_accepted_only_with_the_wait_parameter() {
     }
     for (body, status, text) in [
         ("[]", 400, "no statements: "),
-        ("null", 400, "invalid request: "),
+        ("null", 400, "no statements: "),
         ("[1]", 400, "invalid request: "),
         (
             "[\"PRAGMA synchronous=OFF\"]",

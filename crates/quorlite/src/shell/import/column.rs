@@ -1,7 +1,7 @@
 //! Converts the cells of a column, and infers its type from them.
 
 use crate::output::export::{INFINITIES, MISSING_VALUE_MARKERS};
-use crate::output::notation::{DecimalMark, is_number_type, is_plain_number};
+use crate::output::notation::{DecimalMark, is_formatted_number, is_number_type, is_plain_number};
 use crate::results::CellValue;
 use crate::shell::import::decimal_marks::{Example, MarkEvidence};
 use crate::shell::import::field::Field;
@@ -93,7 +93,7 @@ pub struct Column {
 
 impl Column {
     /// Creates a column that has no cells yet. A column that is declared with a text type remains TEXT.
-    pub fn new(name: &str, declared: &[DeclaredColumn], decimal_mark: Option<DecimalMark>) -> Column {
+    pub fn new(name: &str, declared: &[DeclaredColumn]) -> Column {
         let declared = declared.iter().find(|column| column.name.eq_ignore_ascii_case(name));
         let sql_type = declared.map_or("", |column| &column.sql_type);
         // Apply SQLite's rules for determining whether a declared column type has TEXT affinity.
@@ -105,7 +105,6 @@ impl Column {
             accepts_numbers: declared.is_some() && !is_text,
             expects_numbers: !is_text && is_number_type(sql_type),
             is_skipped: declared.is_some_and(|column| column.is_generated),
-            decimal_mark,
             ..Column::default()
         }
     }
@@ -127,8 +126,12 @@ impl Column {
                 return *field = Field::Typed(CellValue::Null);
             }
             Field::Quoted(text) if null == Some(text) => return *field = Field::Typed(CellValue::Null),
-            // SQLite would convert such text anyway, and would take `"1.200"` for 1.2.
-            Field::Quoted(text) if self.expects_numbers && is_plain_number(text) => {
+            // SQLite would convert such text anyway, and would take `"1.200"` for 1.2. Text such as `"4,75"` may come from
+            // an export, so it stays text unless the column is being converted.
+            Field::Quoted(text)
+                if self.expects_numbers
+                    && (is_plain_number(text) || self.decimal_mark.is_some() && is_formatted_number(text)) =>
+            {
                 *field = Field::Untyped((*text).into());
                 return self.convert(field, null);
             }
@@ -243,9 +246,12 @@ impl Column {
 
     /// If the column looks numeric but is stored as TEXT, returns a message that explains why.
     pub fn type_hint(&self) -> Option<String> {
+        let name = syntax::quote_identifier(&self.name);
+        if let Some(Example { line, text }) = self.marks.first_text.as_ref().filter(|_| self.has_numbers()) {
+            return Some(format!("{name} is TEXT because it has {text:?} on line {line}"));
+        }
         let text = self.example_of_altered_number()?;
         let number = text.parse::<f64>().unwrap_or_default();
-        let name = syntax::quote_identifier(&self.name);
         Some(format!(
             "{name} is TEXT because {text} would be read back as {number:?}. To store numbers, create the table \
              before importing and declare the column as {name} REAL"

@@ -39,6 +39,8 @@ pub struct Dialect {
     pub quotes_mean_text: bool,
     /// Whether the spaces around unquoted fields only serve the layout, as in `id, name`.
     pub is_padded: bool,
+    /// Whether a name in the header is quoted, which proves that the quotes are syntax.
+    pub has_quoted_header: bool,
     /// The number of records above the header, such as a title.
     pub header_index: u64,
 }

@@ -65,6 +65,11 @@ pub fn detect_dialect(clues: &Clues<'_>) -> io::Result<(Dialect, Option<u64>)> {
         // Spreadsheets write such a line to declare the separator.
         (&[b's', b'e', b'p', b'=', separator], _) => Sample::read(clues, separator, 1)?,
         (_, "tsv") => Sample::read(clues, b'\t', 0)?,
+        // The name of the table's only column may contain a separator, as in `max(a,b)`.
+        _ if is_column_name(clues.first_line, clues.column_names) && clues.first_line.contains(',') => {
+            Sample::read(clues, b'\t', 0)?
+        }
+        _ if is_column_name(clues.first_line, clues.column_names) => Sample::read(clues, b',', 0)?,
         _ => choose_sample(clues)?,
     };
     let title_end = sample.check_title(clues.column_names)?;
@@ -119,6 +124,7 @@ impl Sample {
             has_quotes: true,
             quotes_mean_text: true,
             is_padded: false,
+            has_quoted_header: false,
             header_index: skipped_records,
         };
         let mut reader = RecordReader::open(clues.path, clues.encoding, dialect)?;
@@ -190,6 +196,7 @@ impl Sample {
             quotes_mean_text: !quotes_everything,
             is_padded: header.fields.len() > 1
                 && later_names.all(|(name, is_quoted)| !is_quoted && name.starts_with(' ')),
+            has_quoted_header: header.is_quoted.contains(&true),
             header_index: header.index,
         }
     }

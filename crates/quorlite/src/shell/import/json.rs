@@ -26,14 +26,15 @@ pub fn read_array_element(file: &mut impl BufRead, text: &mut String, line: &mut
         (true, b"[", Some(b'{')) | (false, b",", Some(b'{')) => {}
         _ => return Err(io::Error::other("expected a JSON array of objects")),
     }
-    let element = Box::<RawValue>::deserialize(&mut serde_json::Deserializer::from_reader(file))?;
+    let element =
+        Box::<RawValue>::deserialize(&mut serde_json::Deserializer::from_reader(file)).map_err(describe_error)?;
     element.get().clone_into(text);
     Ok(true)
 }
 
 /// Parses an object into fields in the order of `columns`, to which it appends any new keys.
 pub fn parse_json_row<'t>(text: &'t str, columns: &mut Vec<String>) -> io::Result<Vec<Field<'t>>> {
-    let JsonObjectMembers(mut names, values) = serde_json::from_str(text)?;
+    let JsonObjectMembers(mut names, values) = serde_json::from_str(text).map_err(describe_error)?;
     make_names_unique(&mut names);
     let mut members: Vec<Option<&RawValue>> = vec![None; columns.len()];
     for (name, value) in names.into_iter().zip(values) {
@@ -54,6 +55,18 @@ pub fn parse_json_row<'t>(text: &'t str, columns: &mut Vec<String>) -> io::Resul
         })
     });
     fields.collect()
+}
+
+/// Removes the position from a syntax error. It is relative to the row, whose line in the file the caller adds.
+fn describe_error(error: serde_json::Error) -> io::Error {
+    if error.is_io() {
+        return error.into();
+    }
+    let position = format!(" at line {} column {}", error.line(), error.column());
+    io::Error::other(format!(
+        "invalid JSON in this row: {}",
+        error.to_string().trim_end_matches(&position)
+    ))
 }
 
 /// Parses a BLOB in the format of JSON exports: an object whose only member, [`export::BLOB_KEY`], contains the bytes

@@ -3,7 +3,7 @@
 //! A clean file is read once. The pass is repeated if it shows that numbers must be converted, or that quotes are data.
 
 use crate::client::ClientError;
-use crate::output::notation::DecimalMark;
+use crate::output::notation::{DecimalMark, is_formatted_number};
 use crate::output::text::format_row_count;
 use crate::shell::import::column::{Column, DeclaredColumn};
 use crate::shell::import::decimal_marks::{Example, FileEvidence, Notation};
@@ -43,7 +43,7 @@ impl ImportPlan {
         let Format::Delimited(
             dialect @ Dialect {
                 separator: b'\t',
-                quotes_mean_text: true,
+                has_quoted_header: false,
                 ..
             },
         ) = source.format
@@ -140,8 +140,10 @@ impl ImportPlan {
         loop {
             let row = rows.next_row(&mut names)?;
             for (at, name) in names.iter().enumerate().skip(plan.columns.len()) {
-                plan.columns
-                    .push(Column::new(name, declared, marks.get(at).copied().flatten()));
+                let mut column = Column::new(name, declared);
+                let chosen_mark = source.options.decimal_mark.filter(|_| column.expects_numbers);
+                column.decimal_mark = chosen_mark.or(marks.get(at).copied().flatten());
+                plan.columns.push(column);
             }
             let Some(mut row) = row else { break };
             plan.rows += 1;
@@ -275,6 +277,9 @@ fn check_text_in_number_column(source: &ImportFile, column: &Column) -> Result<O
                 "{text:?} is not a valid value for the {sql_type} column {name}; correct it, quote it to store it as text, or pass it as the third argument if it means NULL"
             ),
         )),
+        (None, Some(Example { line, text })) if is_formatted_number(text) => Ok(Some(format!(
+            "{text:?} on line {line} is quoted, so the {sql_type} column {name} stores it as text; to convert such numbers, add --decimal-mark point or --decimal-mark comma"
+        ))),
         (Some(Example { line, text }), _) | (None, Some(Example { line, text })) => {
             Ok(Some(format!("the {sql_type} column {name} receives text, such as {text:?} on line {line}")))
         }

@@ -375,6 +375,14 @@ fn numbers_and_booleans_are_converted_only_if_their_meaning_is_clear() {
         decimal_mark: Some(DecimalMark::Comma),
         ..FileOptions::default()
     };
-    let (source, plan) = scan_for_table(".csv", "a\n1.200\n", options, "a INT").unwrap();
-    assert_eq!(build_statements(&source, &plan)[1], "INSERT INTO t(a) VALUES(1200)");
+    let (source, plan) = scan_for_table(".csv", "a\n1.200\n\"2,5\"\n", options, "a INT").unwrap();
+    assert_eq!(
+        build_statements(&source, &plan)[1],
+        "INSERT INTO t(a) VALUES(1200),(2.5)"
+    );
+}
+
+#[test]
+fn name_of_the_only_column_may_contain_a_separator() {
+    assert_eq!(import_csv("max(a,b)\n7\n", "max(a,b) INT"), "(\"max(a,b)\") VALUES(7)");
 }

@@ -819,3 +819,17 @@ fn directory_is_hidden_from_git_and_from_other_users() {
 fn host_with_a_user_gets_a_hint() {
     Fixture::with_hosts("db1").assert_rejected("ada@db2", "~/.ssh/config");
 }
+
+#[test]
+fn settings_from_windows_are_converted_for_systemd() {
+    let fixture = Fixture::with_hosts("db1");
+    fixture.write(
+        "shared/quorlited.conf",
+        "\u{feff}QUORLITED_FLAGS=\"-fk \\\r\n -audit-log=a\"\r\n",
+    );
+    fixture.run("").unwrap();
+    assert_eq!(
+        fixture.read("hosts/db1/quorlited.conf"),
+        "QUORLITED_FLAGS=\"-fk \\\n -audit-log=a\"\n"
+    );
+}
