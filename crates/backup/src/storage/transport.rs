@@ -13,8 +13,8 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use common::{Backoff, duration};
 use futures_util::{Stream, StreamExt, TryStreamExt, stream};
+use http::header::CONTENT_LENGTH;
 use http_body_util::{BodyExt, StreamBody};
-use hyper::header::CONTENT_LENGTH;
 use object_store::client::{
     HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpResponseBody, HttpService,
 };
@@ -145,7 +145,7 @@ impl Sender {
                 Err(_) => {}
             }
         };
-        Ok(hyper::Response::from(response).map(|body| add_read_timeout(body, timeout)))
+        Ok(http::Response::from(response).map(|body| add_read_timeout(body, timeout)))
     }
 }
 

@@ -3,6 +3,7 @@
 //! The server is not part of release builds, and implements only the requests that backups use. `test_buckets.py`
 //! tests against real servers. The rules that a provider enforces, and their sources, are in `rules.rs`.
 
+mod request;
 mod rules;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,14 +13,15 @@ use std::time::Duration;
 
 use chrono::{DateTime, SecondsFormat, Utc};
 use http_wire::Response;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use serde_json::{Map, Value, json};
-use tokio::io::{AsyncWriteExt, BufReader};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::rules::Rules;
+use crate::request::{Request, parse_request};
+pub use crate::rules::Rules;
 
 /// The name of the bucket.
 pub const BUCKET_NAME: &str = "nightly";
@@ -125,37 +127,6 @@ struct State {
     rules: Rules,
 }
 
-struct Request {
-    method: String,
-    /// The request path without the bucket name.
-    key: String,
-    query: BTreeMap<String, String>,
-    metadata: Vec<(String, String)>,
-    host: String,
-    /// The `Content-Range` or `Range` header.
-    range: String,
-    has_checksum: bool,
-    /// The `Authorization` header.
-    authorization: String,
-    /// The S3 encryption algorithm and key, or the Google key, that the request names.
-    encryption: String,
-    /// The key of the object that an S3 request copies.
-    copy_source: Option<String>,
-    body: Vec<u8>,
-}
-
-impl Request {
-    /// Returns the offset at which this request resumes a download.
-    fn download_offset(&self) -> Option<usize> {
-        self.range.strip_prefix("bytes=")?.split_once('-')?.0.parse().ok()
-    }
-
-    /// Returns the ID of the S3 multipart upload that this request refers to.
-    fn upload_id(&self) -> Option<usize> {
-        self.query.get("uploadId")?.parse().ok()
-    }
-}
-
 impl TestBucket {
     /// Starts a server on a free port. It runs until the runtime shuts down.
     pub async fn start() -> Self {
@@ -189,6 +160,45 @@ impl TestBucket {
                 "access_key_id": "k", "secret_access_key": "s"}}"#,
             self.url
         )
+    }
+
+    /// Returns the provider's rules, so that a test can turn them on.
+    pub fn rules(&self) -> MappedMutexGuard<'_, Rules> {
+        MutexGuard::map(lock_state(&self.state), |state| &mut state.rules)
+    }
+
+    /// Returns the same bucket behind a link on which each connection uploads `bytes` bytes per `interval`.
+    pub fn behind_slow_uplink(&self, bytes: usize, interval: Duration) -> Self {
+        let socket = TcpSocket::new_v4().expect("could not create a socket");
+        socket
+            .set_recv_buffer_size(128 * 1024)
+            .expect("could not limit the buffer");
+        socket
+            .bind(([127, 0, 0, 1], 0).into())
+            .expect("could not bind a loopback port");
+        let listener = socket.listen(16).expect("could not listen");
+        let address = listener.local_addr().expect("could not read the listener's address");
+        let target = self.url.trim_start_matches("http://").to_owned();
+        tokio::spawn(async move {
+            while let Ok((client, _)) = listener.accept().await {
+                let server = TcpStream::connect(&target).await.expect("could not reach the bucket");
+                let (mut from_client, mut to_client) = client.into_split();
+                let (mut from_server, mut to_server) = server.into_split();
+                tokio::spawn(async move { tokio::io::copy(&mut from_server, &mut to_client).await });
+                tokio::spawn(async move {
+                    let mut buffer = vec![0; bytes];
+                    while let Ok(length @ 1..) = from_client.read(&mut buffer).await
+                        && to_server.write_all(&buffer[..length]).await.is_ok()
+                    {
+                        tokio::time::sleep(interval).await;
+                    }
+                });
+            }
+        });
+        Self {
+            url: format!("http://{address}"),
+            state: self.state.clone(),
+        }
     }
 
     /// Makes uploads fail with `fault`, after letting `parts_before` parts of a multipart upload succeed. `None` clears
@@ -368,63 +378,6 @@ async fn serve_connection(stream: TcpStream, state: &Mutex<State>) -> io::Result
     Ok(())
 }
 
-fn parse_request(request: http_wire::Request) -> Request {
-    let http_wire::Request {
-        method,
-        target,
-        headers,
-        body,
-    } = request;
-    let (path, query) = target.split_once('?').unwrap_or((&target, ""));
-    let pairs = query.split('&').filter(|pair| !pair.is_empty());
-    let pair = |pair: &str| {
-        let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-        (name.to_owned(), decode_percent_escapes(value))
-    };
-    let lowercase = headers
-        .iter()
-        .map(|(name, value)| (name.to_ascii_lowercase(), value.to_owned()));
-    let range = headers.get("content-range").or(headers.get("range"));
-    let query: BTreeMap<String, String> = pairs.map(pair).collect();
-    let encryption = [
-        headers.get("x-amz-server-side-encryption"),
-        headers.get("x-amz-server-side-encryption-aws-kms-key-id"),
-        query
-            .get("kmsKeyName")
-            .or(query.get("destinationKmsKeyName"))
-            .map(String::as_str),
-    ];
-    Request {
-        encryption: Vec::from_iter(encryption.into_iter().flatten()).join(" "),
-        authorization: headers.get("authorization").unwrap_or_default().to_owned(),
-        method,
-        key: decode_percent_escapes(path.trim_start_matches('/').split_once('/').map_or("", |split| split.1)),
-        query,
-        metadata: lowercase.filter(|(name, _)| name.contains("-meta-")).collect(),
-        host: headers.get("host").unwrap_or_default().to_owned(),
-        range: range.unwrap_or_default().to_owned(),
-        copy_source: headers
-            .get("x-amz-copy-source")
-            .and_then(|source| Some(decode_percent_escapes(source).split_once('/')?.1.to_owned())),
-        has_checksum: headers.get("x-amz-checksum-sha256").is_some(),
-        body,
-    }
-}
-
-/// Percent-decodes `text`. Object names in tests are ASCII.
-fn decode_percent_escapes(text: &str) -> String {
-    let mut parts = text.split('%');
-    let mut output = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let (code, rest) = part.split_at(2);
-        output.push(char::from(
-            u8::from_str_radix(code, 16).expect("a percent escape should have two hexadecimal digits"),
-        ));
-        output.push_str(rest);
-    }
-    output
-}
-
 impl State {
     fn store_object(&mut self, key: String, object: Object) {
         self.times.insert(key.clone(), Utc::now());
@@ -457,10 +410,8 @@ impl State {
     }
 
     fn handle_request(&mut self, request: &Request) -> Response {
-        if let Some(response) = self
-            .enforce_rules(request)
-            .or_else(|| self.handle_google_request(request))
-        {
+        let rejection = self.rules.enforce(request, self.objects.contains_key(&request.key));
+        if let Some(response) = rejection.or_else(|| self.handle_google_request(request)) {
             return response;
         }
         if request.method == "PUT" {

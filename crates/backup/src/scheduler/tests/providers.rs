@@ -24,7 +24,7 @@ async fn check(bucket: &TestBucket, fields: &str) -> Result<String, String> {
 async fn write_once_bucket_receives_backups_after_a_restart() {
     let fields = format!(r#"{CONTINUOUS} "timestamp": true,"#);
     let bucket = TestBucket::start().await;
-    bucket.make_write_once();
+    bucket.rules().make_write_once();
     let mut first = Fixture::start_with(bucket.clone(), &fields).await;
     first.write_and_archive("CREATE TABLE t(v)").await;
     first.back_up().await;
@@ -35,7 +35,7 @@ async fn write_once_bucket_receives_backups_after_a_restart() {
     second.write_and_archive("INSERT INTO t VALUES(1)").await;
     second.back_up().await;
     second.assert_newest_is_current().await;
-    assert_eq!(bucket.rejected_overwrites(), 0);
+    assert_eq!(bucket.rules().rejected_overwrites(), 0);
     assert!(!second.has_problem("backup_deletion_failing"));
 }
 
@@ -57,7 +57,7 @@ async fn retained_claims_do_not_keep_expired_backups() {
 #[tokio::test]
 async fn check_reports_whether_the_configuration_needs_overwrites() {
     let bucket = TestBucket::start().await;
-    bucket.make_write_once();
+    bucket.rules().make_write_once();
     let error = check(&bucket, HOURLY).await.unwrap_err();
     assert!(
         error.contains("write-once") && error.contains(r#""timestamp": true"#),
@@ -107,7 +107,7 @@ async fn other_objects_in_the_folder_do_not_matter() {
 async fn foreign_file_in_cold_storage_is_kept_and_does_not_block_backups() {
     let bucket = TestBucket::start().await;
     bucket.put(EXPORT, make_object());
-    bucket.move_to_cold_storage(EXPORT);
+    bucket.rules().move_to_cold_storage(EXPORT);
     let mut fixture = Fixture::start_with(bucket.clone(), TIMESTAMPED).await;
     let error = fixture.auto_restore(&bucket, OPTIONAL).await.unwrap_err().to_string();
     assert!(error.contains("archive storage class"), "{error}");
@@ -133,7 +133,7 @@ async fn own_export_in_cold_storage_is_replaced() {
     fixture.write("CREATE TABLE t(v)").await;
     fixture.back_up().await;
     let old = fixture.bucket.object(EXPORT).unwrap();
-    fixture.bucket.move_to_cold_storage(EXPORT);
+    fixture.bucket.rules().move_to_cold_storage(EXPORT);
     fixture.restart(HOURLY).await;
     fixture.write("INSERT INTO t VALUES(randomblob(1000))").await;
     let taken = fixture.backups.take_backup(&caller(), &Progress::default()).await;
@@ -151,11 +151,11 @@ async fn throttled_restore_never_starts_empty() {
     source.stop().await;
     let fixture = Fixture::start(HOURLY).await;
     for status in [429, 503] {
-        source.bucket.throttle(usize::MAX, status);
+        source.bucket.rules().throttle(usize::MAX, status);
         let impatient = format!(r#"{OPTIONAL} "timeout": "1s","#);
         fixture.auto_restore(&source.bucket, &impatient).await.unwrap_err();
     }
-    source.bucket.throttle(4, 503);
+    source.bucket.rules().throttle(4, 503);
     fixture.auto_restore(&source.bucket, OPTIONAL).await.unwrap();
     assert_eq!(fixture.content_hash().await, content);
 }

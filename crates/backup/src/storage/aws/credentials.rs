@@ -244,7 +244,7 @@ async fn query_container(
     environment: &Environment,
 ) -> Result<IssuedCredential, Failure> {
     const PLACE: &str = "the container's credential endpoint";
-    let mut request = hyper::Request::get(url);
+    let mut request = http::Request::get(url);
     // The platform rotates the file, so it is read for each request.
     if let Some(path) = environment.get("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE") {
         let token = std::fs::read_to_string(path).map_err(|error| format!("could not read {path}: {error}"))?;

@@ -110,7 +110,7 @@ impl Fixture {
             "{:?}",
             self.bucket.object_names()
         );
-        let header = self.bucket.last_authorization();
+        let header = self.bucket.rules().last_authorization();
         let scope = Vec::from_iter(header.split_once("Credential=").unwrap().1.split('/'));
         format!("{} {}", scope[0], scope[2])
     }
@@ -191,7 +191,7 @@ async fn container_endpoint_receives_its_token() {
     ] {
         let clients = fixture.open("", &format!("{container} {variables}")).unwrap();
         clients.store.credentials().get_credential().await.unwrap();
-        assert_eq!(fixture.bucket.last_authorization(), expected);
+        assert_eq!(fixture.bucket.rules().last_authorization(), expected);
     }
 }
 

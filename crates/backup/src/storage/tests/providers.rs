@@ -33,7 +33,7 @@ async fn uploads_and_copies_on_the_server_name_the_encryption_key() {
         ),
         (open_google_with_fields(&server, &google, TEST_TIMEOUT), GOOGLE_KEY),
     ] {
-        server.require_encryption(encryption);
+        server.rules().require_encryption(encryption);
         for bytes in [1, 9 << 20] {
             bucket.put("original", single_chunk(vec![7; bytes]), 0).await.unwrap();
             bucket
@@ -102,7 +102,7 @@ async fn upload_to_google_continues_after_the_persisted_bytes() {
     let server = TestBucket::start().await;
     let bucket = open_google_with_fields(&server, "", TEST_TIMEOUT);
     let content = Vec::from_iter((0..2_500_000_u32).flat_map(u32::to_le_bytes));
-    server.persist_parts_partly(&[0, 1000, 4 << 20, 256 << 10]);
+    server.rules().persist_parts_partly(&[0, 1000, 4 << 20, 256 << 10]);
     bucket
         .put("main.sqlite", single_chunk(content.clone()), 0)
         .await
@@ -118,7 +118,7 @@ async fn throttled_requests_are_retried() {
             503 => open_s3(&server, "", TEST_TIMEOUT),
             _ => open_google_with_fields(&server, "", TEST_TIMEOUT),
         };
-        server.throttle(4, status);
+        server.rules().throttle(4, status);
         bucket.put_text("main.sqlite", "bytes").await.unwrap();
         assert!(bucket.was_throttled());
     };
@@ -149,11 +149,11 @@ async fn slow_upload_does_not_time_out_while_bytes_leave() {
 #[tokio::test]
 async fn upload_to_a_write_once_bucket_survives_a_lost_response() {
     let server = TestBucket::start().await;
-    server.make_write_once();
+    server.rules().make_write_once();
     let bucket = open_s3(&server, "", TEST_TIMEOUT);
-    server.lose_response("segment");
+    server.rules().lose_response("segment");
     bucket.put("segment", single_chunk("bytes"), 0).await.unwrap();
-    assert_eq!(server.rejected_overwrites(), 1);
+    assert_eq!(server.rules().rejected_overwrites(), 1);
     bucket.put("segment", single_chunk("other bytes"), 0).await.unwrap_err();
 }
 
