@@ -185,7 +185,7 @@ fn missing_json_key_gets_the_default() {
 #[test]
 fn markdown_export_escapes_markup() {
     let node = Node::start();
-    let file = node.path("rows.md");
+    let file = node.path("rows") + ".md";
     node.execute(&format!(".export {file} SELECT '<b>2*3</b> _a_b_ |' AS user_id"));
     let text = std::fs::read_to_string(file).unwrap();
     assert!(

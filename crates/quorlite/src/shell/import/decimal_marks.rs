@@ -33,6 +33,8 @@ pub struct MarkEvidence {
 pub enum Notation {
     /// The numbers are in SQLite's notation.
     Plain,
+    /// The numbers are read in SQLite's notation, although the example could be a whole number with a grouping point.
+    AssumedPlain(Example),
     /// The numbers must be converted.
     Formatted(DecimalMark),
     /// The example has two plausible values.
@@ -97,6 +99,10 @@ impl MarkEvidence {
             (None, true, false) => DecimalMark::Point,
             // With another separator, a column such as `1,2` may contain lists.
             (None, false, true) if file.has_semicolons => DecimalMark::Comma,
+            // An export with semicolons must still import exactly.
+            (None, false, false) if !is_doubtful && file.has_semicolons => {
+                return Notation::AssumedPlain(example.clone());
+            }
             (None, false, false) if !is_doubtful => DecimalMark::Point,
             _ => return Notation::Ambiguous(example.clone()),
         };

@@ -101,7 +101,7 @@ impl ImportPlan {
         }));
         let marks = Vec::from_iter(notations.iter().map(|notation| match notation {
             Notation::Formatted(mark) => Some(*mark),
-            Notation::Plain | Notation::Ambiguous(_) => None,
+            Notation::Plain | Notation::AssumedPlain(_) | Notation::Ambiguous(_) => None,
         }));
         if marks.iter().any(Option::is_some) {
             plan = Self::scan_rows(source, declared, &marks)?;
@@ -240,6 +240,9 @@ fn apply_notation(source: &ImportFile, column: &mut Column, notation: Notation) 
     let name = syntax::quote_identifier(&column.name);
     Ok(match notation {
         Notation::Plain => None,
+        Notation::AssumedPlain(Example { text, .. }) => Some(format!(
+            "{text} in the column {name} is read as a decimal fraction; if its point groups thousands, import the file with --decimal-mark comma instead"
+        )),
         // A column that ends up as text keeps the spelling in the file.
         Notation::Formatted(_) if column.is_text() && !column.expects_numbers => {
             column.decimal_mark = None;

@@ -386,3 +386,11 @@ fn numbers_and_booleans_are_converted_only_if_their_meaning_is_clear() {
 fn name_of_the_only_column_may_contain_a_separator() {
     assert_eq!(import_csv("max(a,b)\n7\n", "max(a,b) INT"), "(\"max(a,b)\") VALUES(7)");
 }
+
+#[test]
+fn decimal_point_between_semicolons_is_reported_if_it_could_group_thousands() {
+    for (text, note_count) in [("a;b\nx;1.234\n", 1), ("a;b\nx;1.25\n", 0), ("a,b\nx,1.234\n", 0)] {
+        let (_, plan) = scan_file_contents(".csv", text, None).unwrap();
+        assert_eq!(plan.notes.len(), note_count, "{text}");
+    }
+}
