@@ -8,6 +8,9 @@
 //!                                                            └─ moved when that database is current, or at startup
 //! ```
 //!
+//! The changes can be a thousand times larger than the database. The sender therefore offers its segments, and the
+//! receiver requests only the newest ones that fit in its budget.
+//!
 //! Invariant: a failure to transfer changes never fails the snapshot. Missing changes appear as a gap.
 
 use std::collections::VecDeque;
@@ -22,7 +25,21 @@ use sqlite::storage::disk;
 use tracing::warn;
 
 use crate::changes::file::SegmentFile;
-use crate::changes::{CHANGES_DIR, ChangeWriter, list_segments, recover_segments, segment_path};
+use crate::changes::{CHANGES_DIR, ChangeLog, ChangeWriter, list_segments, recover_segments, segment_path};
+
+/// The start of a request for no segments.
+const NO_SEGMENTS: u64 = u64::MAX;
+
+/// A segment that the sender of a snapshot can include.
+#[derive(Clone, Copy, PartialEq, Eq, Message)]
+pub struct OfferedSegment {
+    /// The index that precedes the segment's first entry. Identifies the file.
+    #[prost(uint64, tag = "1")]
+    pub after: u64,
+    /// The number of bytes that would be sent.
+    #[prost(uint64, tag = "2")]
+    pub bytes: u64,
+}
 
 /// A chunk of a segment file in a snapshot transfer.
 #[derive(Clone, PartialEq, Message)]
@@ -51,22 +68,70 @@ pub fn last_segment_start(dir: &Path) -> u64 {
     files.last().map_or(0, |(after, _)| *after)
 }
 
+/// Lists the segments in `dir` that cover the entries up to and including `through`. The last segment may contain later
+/// entries too.
+pub fn offer_segments(dir: &Path, through: u64) -> Vec<OfferedSegment> {
+    let mut offered = Vec::new();
+    for (after, path) in list_segments(dir).unwrap_or_default() {
+        if after < through
+            && let Ok(metadata) = fs::metadata(path)
+        {
+            let bytes = metadata.len();
+            offered.push(OfferedSegment { after, bytes });
+        }
+    }
+    offered
+}
+
+/// Returns the `offered` segments that cover the entries after `from`.
+pub fn select_segments(offered: &[OfferedSegment], from: u64) -> &[OfferedSegment] {
+    if from == NO_SEGMENTS {
+        return &[];
+    }
+    &offered[offered.iter().rposition(|segment| segment.after <= from).unwrap_or(0)..]
+}
+
+/// Returns the lowest index, starting at `from`, after which the `offered` segments have at most `bytes_max` bytes.
+pub fn fit_in_budget(offered: &[OfferedSegment], from: u64, bytes_max: u64) -> u64 {
+    let mut start = NO_SEGMENTS;
+    let mut bytes = 0;
+    for segment in select_segments(offered, from).iter().rev() {
+        bytes += segment.bytes;
+        if bytes > bytes_max {
+            return start;
+        }
+        start = segment.after;
+    }
+    from
+}
+
+impl ChangeLog {
+    /// Returns how many bytes of another node's changes this node would retain.
+    pub fn import_bytes_max(&self) -> u64 {
+        let limits = self.0.limits;
+        let keeps_undelivered = self.delivery_poll_interval().is_some() && !limits.discards_undelivered;
+        if limits.bytes_max == 0 || keeps_undelivered {
+            u64::MAX
+        } else {
+            limits.bytes_max
+        }
+    }
+}
+
 /// Reads the segments that are sent to another node.
 pub struct OutgoingChanges {
-    files: VecDeque<(u64, PathBuf)>,
-    /// The file being read, the index that precedes its first entry, and the read offset.
-    open: Option<(File, u64, u64)>,
+    dir: PathBuf,
+    segments: VecDeque<OfferedSegment>,
+    /// The file being read, its segment, and the read offset.
+    open: Option<(File, OfferedSegment, u64)>,
 }
 
 impl OutgoingChanges {
-    /// Finds the segments in `dir` that cover the entries after `from`, up to and including `to`. The last segment may
-    /// contain later entries too.
-    pub fn find(dir: &Path, from: u64, to: u64) -> Self {
-        let mut files = list_segments(dir).unwrap_or_default();
-        let first = files.iter().rposition(|(after, _)| *after <= from).unwrap_or(0);
-        files.retain(|(after, _)| *after < to);
+    /// Creates a reader for `segments`, which are in `dir`.
+    pub fn new(dir: PathBuf, segments: &[OfferedSegment]) -> Self {
         Self {
-            files: files.into_iter().skip(first).collect(),
+            dir,
+            segments: segments.iter().copied().collect(),
             open: None,
         }
     }
@@ -75,8 +140,8 @@ impl OutgoingChanges {
     /// read is skipped.
     pub fn next_chunk(&mut self, bytes_max: usize) -> Option<ChangesChunk> {
         loop {
-            if let Some((file, after, offset)) = &mut self.open {
-                let mut bytes = vec![0; bytes_max];
+            if let Some((file, segment, offset)) = &mut self.open {
+                let mut bytes = vec![0; (segment.bytes - *offset).min(bytes_max as u64) as usize];
                 let read = file.read_at(&mut bytes, *offset).unwrap_or_else(|error| {
                     warn!(%error, "could not read change log segment; the node that receives the snapshot will have a gap in \
                          its change feed");
@@ -85,7 +150,7 @@ impl OutgoingChanges {
                 if read > 0 {
                     bytes.truncate(read);
                     let chunk = ChangesChunk {
-                        after: *after,
+                        after: segment.after,
                         offset: *offset,
                         bytes: bytes.into(),
                     };
@@ -93,10 +158,11 @@ impl OutgoingChanges {
                     return Some(chunk);
                 }
             }
-            let (after, path) = self.files.pop_front()?;
+            let segment = self.segments.pop_front()?;
+            let path = segment_path(&self.dir, segment.after);
             // If the file cannot be opened, e.g. because retention has just deleted it, skip the segment. The receiver
             // sees a gap.
-            self.open = File::open(path).ok().map(|file| (file, after, 0));
+            self.open = File::open(path).ok().map(|file| (file, segment, 0));
         }
     }
 }
@@ -108,7 +174,8 @@ pub struct IncomingChanges {
     dir: PathBuf,
     /// The index that precedes the first entry of the file being written, and the file itself.
     open: Option<(u64, File)>,
-    has_failed: bool,
+    /// The rest of the budget, or `None` after a failure. A sender of 0.3.0 offers no segments, and sends all of them.
+    bytes_left: Option<u64>,
 }
 
 impl IncomingChanges {
@@ -117,17 +184,31 @@ impl IncomingChanges {
         Self {
             dir: dir.to_owned(),
             open: None,
-            has_failed: false,
+            bytes_left: Some(0),
         }
+    }
+
+    /// Sets the budget, which is initially 0.
+    pub fn set_bytes_max(&mut self, bytes_max: u64) {
+        self.bytes_left = Some(bytes_max);
     }
 
     /// Writes a chunk. After an error, all further chunks are ignored.
     pub fn write(&mut self, chunk: &ChangesChunk) {
-        if !self.has_failed
-            && let Err(error) = self.try_write(chunk)
-        {
+        let Some(bytes_left) = self.bytes_left else { return };
+        self.bytes_left = bytes_left.checked_sub(chunk.bytes.len() as u64);
+        let written = match self.bytes_left {
+            Some(_) => self.try_write(chunk),
+            None => Err(io::ErrorKind::QuotaExceeded.into()),
+        };
+        if let Err(error) = written {
             warn!(%error, "could not store row changes from another node; the change feed will have a gap");
-            self.has_failed = true;
+            self.bytes_left = None;
+            self.open = None;
+            // The disk may be full, and the database needs space to be installed.
+            for (_, path) in list_segments(&self.dir).unwrap_or_default() {
+                fs::remove_file(path).ok();
+            }
         }
     }
 

@@ -175,6 +175,11 @@ impl DiskBudget {
         self.measure_free_bytes() >= self.watermark.saturating_add(bytes)
     }
 
+    /// Returns the free space above the watermark.
+    pub(crate) fn measure_headroom(&self) -> u64 {
+        self.measure_free_bytes().saturating_sub(self.watermark)
+    }
+
     fn measure_free_bytes(&self) -> u64 {
         rustix::fs::statvfs(&self.dir).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize))
     }

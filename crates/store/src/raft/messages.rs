@@ -6,7 +6,7 @@
 
 use std::io;
 
-use apply::changes::transfer::ChangesChunk;
+use apply::changes::transfer::{ChangesChunk, OfferedSegment};
 use bytes::Bytes;
 use openraft::raft::{
     AppendEntriesRequest, AppendError, ConflictHint, TransferLeaderRequest, VoteRequest, VoteResponse,
@@ -349,7 +349,7 @@ pub(crate) struct StartRequest {
     /// Number of bytes of this copy of the database that earlier attempts have delivered.
     #[prost(uint64, tag = "1")]
     pub offset: u64,
-    /// The index after which the receiver needs the captured row changes.
+    /// The index after which the receiver needs the captured row changes, or `u64::MAX` for none.
     #[prost(uint64, tag = "2")]
     pub changes_from: u64,
 }
@@ -414,6 +414,9 @@ pub(crate) struct SnapshotHeader {
     /// See [`sqlite::PageChecksums::is_unconfirmed`]. A copy of an unconfirmed database is unconfirmed too.
     #[prost(bool, tag = "8")]
     pub is_unconfirmed: bool,
+    /// The captured row changes from which the receiver can choose, oldest first.
+    #[prost(message, repeated, tag = "9")]
+    pub changes: Vec<OfferedSegment>,
 }
 
 /// The response to a complete snapshot transfer.

@@ -17,13 +17,14 @@
 //! Invariants:
 //!
 //! * The transfer includes the data of `/db/load` imports in progress, up to the length that the database records for
-//!   each. It also includes the captured row changes that the receiver is missing.
+//!   each. It also includes the captured row changes that the receiver is missing and has room for.
 //! * The position and membership in the header are read in the same transaction as the pages.
 //! * A database is used only if it is complete, matches the sender's length and XXH3 hash, and passes SQLite's
 //!   integrity check (invariant D7). The hash covers the bytes of all attempts.
 //! * No step has a deadline. A transfer only times out if one side is silent, or if the receiver makes no progress.
 //! * Both sides buffer only a few chunks, regardless of the database size (invariant D12).
 
+mod changes_budget;
 mod copy;
 pub(super) mod frames;
 pub(crate) mod incoming;

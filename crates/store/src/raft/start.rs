@@ -146,6 +146,7 @@ impl Consensus {
             incoming: IncomingTransfers::new(
                 sender.databases.clone(),
                 node.health.clone(),
+                parts.changes.clone(),
                 environment.runner,
                 &environment.metrics,
             ),

@@ -98,6 +98,31 @@ async fn snapshot_transfers_captured_changes_and_their_gaps() {
     );
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn snapshot_transfers_only_the_newest_changes_that_the_receiver_can_retain() {
+    // A segment is an eighth of the limit, so the leader's segments have a few entries each.
+    let mut cluster = Cluster::form_with(&["a", "b", "c"], |config| config.changes_bytes_max = 80_000).await;
+    let leader = cluster.leader().await;
+    leader.change_capture().enable(TIMEOUT).await.expect("captured");
+    let created = execute_ok(&leader, &["CREATE TABLE t(v)"]).await.index;
+    let mut config = cluster.stop_a_follower(&leader).await;
+    config.changes_bytes_max = 25_000;
+    for _ in 0..30 {
+        execute_ok(&leader, &["INSERT INTO t VALUES(randomblob(2000))"]).await;
+    }
+    let last = leader.applied();
+    leader.snapshots().take(Some(0)).await.expect("a snapshot");
+    wait_for("a purged log", || (leader.status().purged >= last).then_some(())).await;
+
+    let restarted = reopen(config, &cluster.network).await;
+    let (indexes, gaps) = wait_for("the changes", || {
+        Some(read_retained_changes(&restarted, created)).filter(|(indexes, _)| indexes.last() == Some(&last))
+    })
+    .await;
+    assert!((5..=12).contains(&indexes.len()), "{indexes:?}");
+    assert_eq!(gaps, [(created + 1, indexes[0] - 1)]);
+}
+
 /// Forms a single-node cluster, and writes 40 changes of 1 kB. Returns the log index that precedes the changes.
 pub async fn write_changes(change: impl Fn(&mut Config)) -> (Cluster, u64) {
     let cluster = Cluster::form_with_runner(Runner::Inline, &["a"], change).await;

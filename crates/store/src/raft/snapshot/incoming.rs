@@ -2,6 +2,7 @@
 //!
 //! The received bytes survive an interruption and a restart ([`DatabaseReceiver`]). The data of loads in progress and
 //! the captured row changes follow the last page, and are sent again if that part of the transfer is interrupted.
+//! [`ChangesBudget`] limits the changes.
 //!
 //! Invariant: only one transfer at a time uses the partially received database.
 
@@ -10,8 +11,8 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use apply::changes::transfer;
 use apply::changes::transfer::IncomingChanges;
+use apply::changes::{ChangeLog, transfer};
 use bytes::Bytes;
 use metrics::{Counter, Registry};
 use net::Duplex;
@@ -30,6 +31,7 @@ use crate::health::ReplicaHealth;
 use crate::jobs::{Job, JobPhase};
 use crate::raft::codec::VoteMessage;
 use crate::raft::messages::{BulkFrameKind, InstallResponse, ReceiverProgress, SnapshotHeader, StartRequest};
+use crate::raft::snapshot::changes_budget::ChangesBudget;
 use crate::raft::snapshot::frames::{
     STALL_TIMEOUT, decompress_chunk, encode_bulk_frame, recv_message, send_message, unexpected_frame_error,
 };
@@ -50,6 +52,7 @@ pub(crate) struct IncomingTransfers {
     /// Changes whenever a transfer from the leader begins.
     latest_push: watch::Sender<()>,
     resumed: Counter,
+    changes_budget: ChangesBudget,
     databases: Arc<Databases>,
     health: Arc<ReplicaHealth>,
     runner: Runner,
@@ -59,6 +62,7 @@ impl IncomingTransfers {
     pub(crate) fn new(
         databases: Arc<Databases>,
         health: Arc<ReplicaHealth>,
+        changes: ChangeLog,
         runner: Runner,
         registry: &Registry,
     ) -> Self {
@@ -66,6 +70,7 @@ impl IncomingTransfers {
             databases,
             health,
             runner,
+            changes_budget: ChangesBudget::new(changes),
             // The previous process may have left a partial database.
             partial: Arc::new(Mutex::new(Some(Instant::now()))),
             push: Mutex::default(),
@@ -330,18 +335,38 @@ impl Download {
         if offset > 0 {
             transfers.resumed.inc();
         }
-        let changes_from = if transfers.health.is_quarantined() {
+        let missing_from = if transfers.health.is_quarantined() {
             // A quarantined node's captured row changes may be incorrect too, so request all of the sender's changes.
             0
         } else {
             transfer::last_segment_start(&transfer::changes_dir(&transfers.databases.generations_dir()))
         };
+        let budget = &transfers.changes_budget;
+        let headroom = transfers.databases.budget.measure_headroom();
+        let bytes_max = budget.compute_bytes_max(headroom.saturating_sub(bytes.saturating_sub(offset)));
+        files.changes.set_bytes_max(bytes_max);
+        let changes_from = transfer::fit_in_budget(&header.changes, missing_from, bytes_max);
+        if changes_from != missing_from {
+            warn!(
+                bytes_max,
+                "requesting only the newest row changes; the change feed will have a gap"
+            );
+        }
         let requested = send_message(&duplex.tx, BulkFrameKind::Start(StartRequest { offset, changes_from })).await;
         requested.map_err(ReceiveError::Interrupted)?;
+        let segments = transfer::select_segments(&header.changes, changes_from);
+        let total_bytes = bytes + segments.iter().map(|segment| segment.bytes).sum::<u64>();
+        let mut changes_bytes = 0;
         loop {
-            job.set_progress(JobPhase::Copying, files.database.bytes(), bytes);
+            let done_bytes = files.database.bytes() + changes_bytes;
+            job.set_progress(JobPhase::Copying, done_bytes, total_bytes.max(done_bytes));
             let frame = recv_message(&mut duplex.rx).await.map_err(ReceiveError::Interrupted)?;
+            if let BulkFrameKind::Changes(chunk) = &frame {
+                budget.record_chunk(changes_bytes, chunk.bytes.len() as u64);
+                changes_bytes += chunk.bytes.len() as u64;
+            }
             if let BulkFrameKind::End(hash) = frame {
+                budget.record_completion();
                 let digest = StreamDigest { bytes, hash };
                 let job = job.clone();
                 return Ok(Self {

@@ -134,6 +134,8 @@ impl DatabaseSender {
         let copy = &lease.copy;
         let bytes = copy.header.bytes;
         let index = copy.header.position.index;
+        let changes_dir = transfer::changes_dir(&self.databases.generations_dir());
+        let offered = transfer::offer_segments(&changes_dir, index);
         let header = SnapshotHeader {
             vote,
             last: Some(copy.header.position),
@@ -142,6 +144,7 @@ impl DatabaseSender {
             copy_id: copy.header.id,
             history: self.evidence.describe_latest_history(),
             is_unconfirmed: copy.header.is_unconfirmed,
+            changes: offered.clone(),
         };
         send_message(tx, BulkFrameKind::Header(header)).await?;
         let Ok(start) = start.await else { return Ok(()) };
@@ -151,7 +154,9 @@ impl DatabaseSender {
         }
         self.send_pages(tx, copy, start.offset).await?;
         self.send_load_data(tx, copy).await?;
-        self.send_changes(tx, start.changes_from, index).await?;
+        let requested = transfer::select_segments(&offered, start.changes_from);
+        self.send_changes(tx, OutgoingChanges::new(changes_dir, requested))
+            .await?;
         send_message(tx, BulkFrameKind::End(copy.hash().await?)).await
     }
 
@@ -189,10 +194,7 @@ impl DatabaseSender {
         Ok(())
     }
 
-    /// Sends the row changes after the index `from`, up to the index `through`.
-    async fn send_changes(&self, tx: &mpsc::Sender<Bytes>, from: u64, through: u64) -> io::Result<()> {
-        let dir = transfer::changes_dir(&self.databases.generations_dir());
-        let mut outgoing = OutgoingChanges::find(&dir, from, through);
+    async fn send_changes(&self, tx: &mpsc::Sender<Bytes>, mut outgoing: OutgoingChanges) -> io::Result<()> {
         loop {
             let read = run_transfer_step(self.runner, move || {
                 let frame = outgoing
