@@ -67,9 +67,10 @@ const OPEN_FILES_MAX: usize = 1 << 24;
 
 /// Divides the process's file descriptor limit among the server's components.
 ///
-/// HTTP connections get half of the limit, inter-node connections an eighth, and database readers a quarter. The
-/// remaining eighth is reserved for the store. Without this reserve, a flood of connections could use up every
-/// descriptor, and the store could not read the log entries that it must apply.
+/// HTTP connections get three eighths of the limit, and the change log files that their streams read get a quarter.
+/// Database readers get an eighth, and downloads and inter-node connections a sixteenth each. The remaining eighth is
+/// reserved for the store. Without this reserve, a flood of clients could use up every descriptor, and the store could
+/// not read the log entries that it must apply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FileDescriptorBudget {
     /// Maximum number of HTTP connections.
@@ -78,15 +79,23 @@ pub struct FileDescriptorBudget {
     pub inter_node: usize,
     /// Maximum number of read-only database connections. Each uses two descriptors.
     pub readers: usize,
+    /// Maximum number of change feeds and live queries. Each keeps one file open. A restricted user can have half of the
+    /// HTTP connections, which must not be enough to take all streams.
+    pub streams: usize,
+    /// Maximum number of backups that clients are downloading. Each uses up to four descriptors: the database, its WAL
+    /// and two temporary files.
+    pub downloads: usize,
 }
 
 impl FileDescriptorBudget {
     fn from_limit(files: u64) -> Self {
         let files = usize::try_from(files).unwrap_or(usize::MAX).min(OPEN_FILES_MAX);
         Self {
-            http: files / 2,
-            inter_node: files / 8,
-            readers: files / 8,
+            http: files / 8 * 3,
+            inter_node: files / 16,
+            readers: files / 16,
+            streams: files / 4,
+            downloads: files / 16 / 4,
         }
     }
 }

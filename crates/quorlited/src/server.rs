@@ -263,6 +263,8 @@ fn apply_resource_limits(config: &mut Config) -> Result<FileDescriptorBudget> {
     config.store.limits.entry_memory_max = i64::try_from(memory::limit() / 2).unwrap_or(i64::MAX);
     fd_budget.http = fd_budget.http.min(memory::limit() / MEMORY_BYTES_PER_CONNECTION);
     config.limit_readers(fd_budget.readers.min(PageCacheBudget::for_readers().connections_max));
+    service::changes::limit_streams(fd_budget.streams);
+    service::transfer::limit_downloads(fd_budget.downloads);
     let open_max = &mut config.store.transactions.open_max;
     *open_max = PageCacheBudget::for_forks().connections_max.min(*open_max);
     // Stop SQLite from growing its files once free space falls below half of `-disk-watermark`. The remaining space

@@ -9,6 +9,7 @@ use protocol::version::ClusterVersion;
 use store::Node;
 use store::member::Leadership;
 use store::node::ReadRequest;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
 
 use crate::caller::{Caller, authorize};
@@ -25,10 +26,19 @@ const CAPTURE_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How often an idle stream checks that its node is current. Each check wakes the stream's task.
 const STREAM_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
+/// One permit for each stream that this process may serve. A stream keeps a file of the change log open.
+static STREAM_SLOTS: Semaphore = Semaphore::const_new(Semaphore::MAX_PERMITS);
+
+/// Limits the number of change feeds and live queries. Must be called once, at startup.
+pub fn limit_streams(count_max: usize) {
+    STREAM_SLOTS.forget_permits(Semaphore::MAX_PERMITS.saturating_sub(count_max));
+}
+
 /// The condition under which a live query or a change feed continues on this node.
 pub struct StreamCondition {
     node: Node,
     read: ReadRequest,
+    _slot: SemaphorePermit<'static>,
 }
 
 impl StreamCondition {
@@ -36,7 +46,7 @@ impl StreamCondition {
     ///
     /// # Errors
     ///
-    /// Returns [`FailureKind::Busy`] if `node` cannot keep the stream current.
+    /// Returns [`FailureKind::Busy`] if `node` cannot keep the stream current, or has too many streams.
     pub fn admit(node: &Node, caller: &Caller, consistency: ReadConsistency) -> Result<Self, Error> {
         let read = make_read_request(caller, consistency);
         if let Err(reason) = node.reader().check_stream(&read) {
@@ -45,9 +55,15 @@ impl StreamCondition {
                 format!("{reason}; connect to another node"),
             ));
         }
+        let slot = STREAM_SLOTS.try_acquire().map_err(|_| {
+            let message = "this node has too many streams for its open file limit; try again later, or connect to \
+                           another node";
+            Error::new(FailureKind::Busy, message)
+        })?;
         Ok(Self {
             node: node.clone(),
             read,
+            _slot: slot,
         })
     }
 

@@ -226,6 +226,14 @@ async fn start_local_backup(node: &Node, backup: &BackupRequest) -> Result<Backu
     stream_backup_of(node.clone(), backup).await
 }
 
+/// One permit for each backup that clients may download at a time. Threads and open files limit the whole process.
+static BACKUP_SLOTS: Semaphore = Semaphore::const_new(environment::THREADS_MAX.backups);
+
+/// Lowers the number of backups that clients may download at a time. Must be called once, at startup.
+pub fn limit_downloads(count_max: usize) {
+    BACKUP_SLOTS.forget_permits(BACKUP_SLOTS.available_permits().saturating_sub(count_max.max(1)));
+}
+
 /// The memory and the thread of one backup, which are released on drop.
 pub struct BackupResources {
     _memory: Reservation,
@@ -235,9 +243,8 @@ pub struct BackupResources {
 /// Reserves memory and a thread for a backup that a client has requested. The node's own backups need no reservation,
 /// because there is a fixed number of them, and clients must not be able to prevent them.
 pub fn reserve_backup_resources() -> Result<BackupResources, store::Error> {
-    static THREADS: Semaphore = Semaphore::const_new(environment::THREADS_MAX.backups);
     let memory = Share::Results.reserve(BACKUP_MEMORY_BYTES);
-    let thread = THREADS.try_acquire();
+    let thread = BACKUP_SLOTS.try_acquire();
     Ok(BackupResources {
         _memory: memory
             .map_err(|_| store::Error::Overloaded("not enough memory for another backup; try again later"))?,

@@ -142,7 +142,7 @@ async fn connection_flood_does_not_lock_out_other_clients() {
     // Send nothing, a part of the head, or a part of the body.
     let partial_requests = [0, 32, request.len() - 1].map(|length| &request[..length]);
     let (_temp_dir, dir) = temp_data_dir();
-    // Half of the 256 file descriptors are available for HTTP connections, so 300 connections exceed the limit.
+    // Only some of the 256 file descriptors are available for HTTP connections, so 300 connections exceed the limit.
     let server = TestServer::start_in_shell("ulimit -n 256", &[], &dir, &["-http-stall-timeout", "1s"]).await;
     let mut sockets = Vec::new();
     for partial in partial_requests.iter().cycle().take(300) {

@@ -2,6 +2,7 @@
 
 use http_wire::Request;
 use launcher::TestServer;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::support::server::temp_data_dir;
@@ -36,4 +37,32 @@ async fn idle_connections_do_not_starve_the_store_of_descriptors() {
     drop(idle);
     server.wait_for("/readyz", |response| response.status == 200).await;
     server.stop().await;
+}
+
+#[tokio::test]
+async fn streams_and_downloads_beyond_their_descriptors_are_rejected() {
+    let (_temp_dir, dir) = temp_data_dir();
+    let server = TestServer::start_in_shell("ulimit -n 256", &[], &dir, &[]).await;
+    // A backup of this size does not fit in the socket buffers, so its download stays open.
+    let create = r#"["CREATE TABLE t AS SELECT zeroblob(8000000) FROM (VALUES(1), (2), (3))"]"#;
+    server.post_text("/db/execute", create).await;
+    let mut clients = Vec::new();
+    for (path, count_max) in [("/db/changes", 64), ("/db/backup", 4)] {
+        for number in 0..=count_max {
+            let mut client = TcpStream::connect(&server.http).await.unwrap();
+            let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n\r\n");
+            client.write_all(request.as_bytes()).await.unwrap();
+            let mut status_line = [0; 12];
+            client.read_exact(&mut status_line).await.unwrap();
+            let expected = if number < count_max { "200" } else { "503" };
+            assert_eq!(str::from_utf8(&status_line[9..]), Ok(expected), "{path} {number}");
+            clients.push(client);
+        }
+    }
+    let written = server.post_text("/db/execute", r#"["CREATE TABLE u(a)"]"#).await;
+    assert!(!written.contains("error"), "{written}");
+    drop(clients);
+    server
+        .wait_for("/db/backup?fmt=sql&tables=u", |response| response.status == 200)
+        .await;
 }
