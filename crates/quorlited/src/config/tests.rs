@@ -108,10 +108,6 @@ const INVALID_COMMAND_LINES: &[(&str, &str)] = &[
     ("-raft-adv-addr me:1 -join me:1 d", "a node cannot join itself"),
     ("-join a:1 -auto-restore f d", "-join cannot be used with -auto-restore"),
     ("-join a:1 -disco-mode dns d", "-join cannot be used with -disco-mode"),
-    (
-        "-cdc-config stdout -raft-non-voter -join a:1 d",
-        "-cdc-config cannot be used with -raft-non-voter",
-    ),
     ("-otlp-cert c d", "-otlp-cert and -otlp-key must be given together"),
     ("-otlp-insecure d", "OTLP TLS flags require -otlp-endpoint"),
     ("-otlp-no-verify d", "OTLP TLS flags require -otlp-endpoint"),

@@ -324,7 +324,12 @@ async fn systemd_is_notified_of_readiness_and_shutdown() {
 #[tokio::test]
 async fn systemd_is_notified_through_an_abstract_socket() {
     let (_temp_dir, dir) = temp_data_dir();
-    let systemd = tokio::net::UnixDatagram::bind(format!("\0{}", dir.display())).unwrap();
+    let name = dir.display().to_string();
+    let address =
+        <std::os::unix::net::SocketAddr as std::os::linux::net::SocketAddrExt>::from_abstract_name(name).unwrap();
+    let systemd = std::os::unix::net::UnixDatagram::bind_addr(&address).unwrap();
+    systemd.set_nonblocking(true).unwrap();
+    let systemd = tokio::net::UnixDatagram::from_std(systemd).unwrap();
     let setup = format!("export NOTIFY_SOCKET='@{}'", dir.display());
     let _server = TestServer::start_in_shell(&setup, &[], &dir, &[]).await;
     let mut text = [0; 64];

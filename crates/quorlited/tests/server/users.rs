@@ -245,13 +245,6 @@ async fn leader_authorizes_forwarded_requests() {
             "CREATE TABLE u (a);",
             "remote load not authorized",
         ),
-        (
-            Method::DELETE,
-            "/remove",
-            r#"{"id":"n2"}"#,
-            "remote remove node not authorized",
-        ),
-        (Method::POST, "/leader", "", "remote stepdown not authorized"),
         (Method::POST, "/quorlite/verify", "", "remote verify not authorized"),
     ] {
         let authorization = format!("Basic {}", STANDARD.encode("reader:r"));
@@ -260,6 +253,21 @@ async fn leader_authorizes_forwarded_requests() {
             .await;
         let expected = format!("{text}; the nodes' users files may differ\n");
         assert_eq!((rejected.status, rejected.body), (401, expected), "{target}");
+    }
+    for (method, target) in [
+        (Method::DELETE, "/remove"),
+        (Method::POST, "/demote"),
+        (Method::POST, "/leader"),
+    ] {
+        let authorization = format!("Basic {}", STANDARD.encode("reader:r"));
+        let rejected = follower
+            .send(method, target, &[("authorization", &authorization)], r#"{"id":"n2"}"#)
+            .await;
+        assert_eq!(
+            (rejected.status, rejected.body.as_str()),
+            (401, r#"{"error":"unauthorized"}"#),
+            "{target}"
+        );
     }
     let read = post_as_user(&follower, "reader:r", "/db/query", r#"["SELECT count(*) FROM t"]"#).await;
     assert!(read.body.ends_with("[[0]]}]}"), "{}", read.body);

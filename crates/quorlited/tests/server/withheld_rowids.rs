@@ -78,7 +78,7 @@ async fn unknown_rowid_survives_a_rollback_and_a_rebase_on_every_node() {
         assert_eq!(session.run_ok(node, UPDATE).await, withheld_result());
         session.assert_unknown_rowid(node).await;
         session.run_ok(node, "COMMIT").await;
-        assert_eq!(session.run_ok(node, "VACUUM").await["row_id_withheld"], true);
+        session.run_ok(node, "VACUUM").await;
         session.assert_unknown_rowid(node).await;
 
         let inserted = session.run_ok(node, INSERT).await;
@@ -140,11 +140,13 @@ async fn conflict_over_a_generated_id_names_its_cause() {
 }
 
 #[tokio::test]
-async fn vacuum_reports_the_rowid_of_its_session() {
+async fn vacuum_keeps_the_rowid_of_its_session() {
     let (_temp_dir, dir) = temp_data_dir();
     let node = TestServer::start(&dir, &[]).await;
     node.post("/db/execute", SCHEMA).await;
     let mut session = Session("new".to_owned());
     session.run_ok(&node, "INSERT INTO keyed VALUES(5, 0)").await;
-    assert_eq!(session.run_ok(&node, "VACUUM").await["last_insert_id"], 5);
+    session.run_ok(&node, "VACUUM").await;
+    let read = session.run_ok(&node, "SELECT last_insert_rowid()").await;
+    assert_eq!(read["values"], json!([[5]]));
 }

@@ -185,7 +185,7 @@ async fn empty_statement_list_is_accepted_only_with_the_wait_parameter() {
         (
             "[\"PRAGMA synchronous=OFF\"]",
             200,
-            r#"{"results":[],"error":"disallowed pragma"}"#,
+            r#"{"results":[],"error":"disallowed pragma""#,
         ),
     ] {
         let response = server.post("/db/execute?queue", body).await;
