@@ -233,12 +233,11 @@ fn run_in_transaction(session: &mut Session, batch: &StatementBatch<'_>) -> Resu
             .fail_script_transaction(&session.client, &error.message),
         // Status 409 means that the transaction has ended on the server. The response body contains the reason.
         Err(ClientError::Status { status, body }) if *status == StatusCode::CONFLICT => {
-            let response: serde_json::Value = serde_json::from_str(body).unwrap_or_default();
             session.transaction.has_failed = true;
             if session.transaction.token().is_some() {
-                session.transaction.abort(&session.client, &error_message(&response));
+                session.transaction.abort(&session.client, body);
             }
-            return Err(ClientError::Request(error_message(&response)));
+            return Err(ClientError::Request(body.clone()));
         }
         Err(error) if error.is_outcome_unknown() => {
             if session.transaction.abort(&session.client, &error.to_string()) {
