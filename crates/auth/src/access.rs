@@ -29,6 +29,7 @@ use std::time::{Duration, SystemTime};
 
 use chrono::{NaiveDate, Utc};
 use common::client_network;
+use common::grants::{TableAction, TableGrants};
 use parking_lot::{Mutex, RwLock};
 use ring::digest::{Digest, SHA256, digest};
 use ring::hmac::{HMAC_SHA256, Key};
@@ -349,6 +350,9 @@ pub enum AccessDenied {
     /// The credentials are valid, but do not grant this permission.
     #[error("permission denied: this request requires the \"{}\" permission", .0.name())]
     MissingPermission(Permission),
+    /// The user is restricted to specific tables, and the operation would bypass that restriction.
+    #[error("users restricted to specific tables cannot {0}")]
+    Restricted(&'static str),
     /// The ticket is malformed, forged, revoked or expired, or has a different scope.
     #[error("the ticket has expired or is not valid for this request; get a new one from /db/ticket")]
     InvalidTicket,
@@ -384,6 +388,8 @@ struct IdentityDetails {
     credentials: Option<Credentials>,
     ticket: Option<Box<Ticket>>,
     grant: Grant,
+    /// See [`CallerIdentity::write_grants`].
+    write_grants: Option<Arc<TableGrants>>,
     /// See [`CallerIdentity::with_all_tables`].
     reads_all_tables: bool,
 }
@@ -424,17 +430,26 @@ impl CallerIdentity {
         self.details.as_ref()?.grant.name.as_deref()
     }
 
-    /// Returns the tables that the caller may query, or `None` for all tables.
-    pub fn tables(&self) -> Option<&Arc<[String]>> {
+    /// Returns the grants that restrict the caller's queries, or `None` if it may query all tables.
+    pub fn tables(&self) -> Option<&Arc<TableGrants>> {
         let details = self.details.as_ref()?;
         details.grant.tables.as_ref().filter(|_| !details.reads_all_tables)
     }
 
-    /// Returns whether the caller may query each of `tables`, where `None` means all tables.
-    pub fn can_read_all(&self, tables: Option<&[String]>) -> bool {
-        let Some(allowed) = self.tables() else { return true };
-        let is_allowed = |table: &String| allowed.iter().any(|name| name.eq_ignore_ascii_case(table));
-        tables.is_some_and(|tables| *tables == **allowed || tables.iter().all(is_allowed))
+    /// Returns the grants that restrict the caller's writes, or `None` if it may write all tables.
+    pub fn write_grants(&self) -> Option<&Arc<TableGrants>> {
+        self.details.as_ref()?.write_grants.as_ref()
+    }
+
+    /// Fails if the caller's writes are restricted to specific tables. `feature` is a verb phrase for the message.
+    pub fn require_unrestricted_writes(&self, feature: &'static str) -> Result<(), AccessDenied> {
+        self.write_grants()
+            .map_or(Ok(()), |_| Err(AccessDenied::Restricted(feature)))
+    }
+
+    /// Returns whether the caller may query every table that `other` may query.
+    pub fn covers_reads(&self, other: &Self) -> bool {
+        covers_actions(self.tables(), other.tables(), &[TableAction::Select])
     }
 
     /// Returns whether the caller has presented a ticket, which can expire within one [`UsersRevision`].
@@ -446,16 +461,17 @@ impl CallerIdentity {
     pub fn can_change_schema(&self) -> bool {
         self.details
             .as_ref()
-            .is_none_or(|details| !details.grant.rejects_schema_changes)
+            .is_none_or(|details| !details.grant.rejects_schema_changes && details.write_grants.is_none())
     }
 
     /// Returns whether the restrictions of this identity allow everything that `earlier` could do with `permission`.
     pub fn covers(&self, earlier: &Self, permission: Permission) -> bool {
         let reads_tables = matches!(permission, Permission::Query | Permission::Request);
         let writes = matches!(permission, Permission::Execute | Permission::Request);
-        let has_lost_tables = reads_tables && !self.can_read_all(earlier.tables().map(Arc::as_ref));
+        let has_lost_tables = reads_tables && !self.covers_reads(earlier);
+        let has_lost_writes = writes && !covers_actions(self.write_grants(), earlier.write_grants(), &TableAction::ALL);
         let has_lost_schema = writes && earlier.can_change_schema() && !self.can_change_schema();
-        !has_lost_tables && !has_lost_schema
+        !has_lost_tables && !has_lost_writes && !has_lost_schema
     }
 
     /// Returns the username if the user is restricted to specific tables. Such a user may use only a part of a node's
@@ -482,6 +498,15 @@ impl CallerIdentity {
     }
 }
 
+/// Returns whether `grants` allow `actions` wherever `other` does. `None` allows everything.
+fn covers_actions(
+    grants: Option<&Arc<TableGrants>>,
+    other: Option<&Arc<TableGrants>>,
+    actions: &[TableAction],
+) -> bool {
+    grants.is_none_or(|grants| other.is_some_and(|other| actions.iter().all(|action| grants.covers(other, *action))))
+}
+
 /// A caller that has not been authorized yet, and the permission that its request requires.
 struct PendingCaller {
     public_permissions: Permissions,
@@ -501,7 +526,11 @@ impl PendingCaller {
 
     /// Authorizes the caller if `grant`, combined with the public permissions, includes the required permission.
     fn authorize(self, mut grant: Grant) -> Result<CallerIdentity, AccessDenied> {
-        // Logging in must not hide tables that anonymous callers can read.
+        // Logging in must not take away what anonymous callers can do.
+        let write_grants = grant
+            .tables
+            .clone()
+            .filter(|_| !self.public_permissions.allows(Permission::Execute));
         grant
             .tables
             .take_if(|_| self.public_permissions.allows(Permission::Query));
@@ -513,6 +542,7 @@ impl PendingCaller {
             Arc::new(IdentityDetails {
                 credentials: Some(credentials),
                 grant,
+                write_grants,
                 ..IdentityDetails::default()
             })
         });
@@ -791,11 +821,14 @@ impl LoadedUsers {
             let names = Vec::from_iter(users.duplicate_users.iter().map(String::as_str)).join(", ");
             warn!(%path, names, "duplicate users in users file; only the last entry for each user or token takes effect");
         }
-        let error = users.trailer_line.map(|line| Error::TrailingText {
+        let trailing_text = users.trailer_line.map(|line| Error::TrailingText {
             path: path.to_string(),
             line,
         });
-        if let Some(error) = &error {
+        let withheld = users.withheld_permissions.keys();
+        let mut errors = Vec::from_iter(trailing_text);
+        errors.extend(withheld.filter_map(|name| users.check_withheld_permissions(name).err()));
+        for error in &errors {
             warn!(%error, "possible mistake in users file");
         }
         let node = match node_user {
@@ -807,7 +840,7 @@ impl LoadedUsers {
             loaded_at: std::time::Instant::now(),
             node_credentials: node,
             digest: hash_content_or_error(&Ok(text)),
-            error,
+            error: errors.pop(),
         })
     }
 }

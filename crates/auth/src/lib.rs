@@ -20,6 +20,7 @@ pub mod access;
 pub mod audit;
 mod credentials;
 mod permission;
+mod tables;
 mod ticket;
 pub mod users;
 

@@ -129,6 +129,12 @@ impl Permissions {
         Self(self.0 | other.0)
     }
 
+    /// Returns the set without `permission`.
+    #[must_use]
+    pub(crate) const fn without(self, permission: Permission) -> Self {
+        Self(self.0 & !permission.to_set().0)
+    }
+
     /// Returns whether this set grants `permission`.
     pub const fn allows(self, permission: Permission) -> bool {
         let required = permission.to_set().0;

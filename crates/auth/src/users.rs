@@ -7,8 +7,9 @@
 //!    {"username": "*", "perms": […]} ]                                          all callers, including anonymous ones
 //! ```
 //!
-//! Any entry except `"*"` may have `"tables": [NAME, …]`, which restricts the tables that the user may query. It may
-//! also have `"no_schema_changes": true`, unless the user could bypass that restriction with another permission.
+//! Any entry except `"*"` may have `"tables": [NAME, …]`, which restricts `query` and `execute` to those tables, and
+//! permissions of the form `TABLE:ACTION`. It may also have `"no_schema_changes": true`, unless the user could bypass
+//! that restriction with another permission.
 //!
 //! An entry with permissions needs a password, a password hash or a token. An empty password must be explicit. Unknown
 //! fields and permissions are ignored and logged. However, a field that closely resembles a known field is treated as a
@@ -33,6 +34,7 @@ use argon2::Argon2;
 use argon2::password_hash::phc::PasswordHash;
 use argon2::password_hash::{PasswordHasher, PasswordVerifier};
 use chrono::{NaiveDate, Utc};
+use common::grants::{TableAction, TableGrants};
 use parking_lot::Mutex;
 use ring::digest::{SHA256, digest};
 use ring::hmac::{self, Key, Tag};
@@ -45,6 +47,7 @@ use tracing::warn;
 
 use crate::credentials::Credentials;
 use crate::permission::{Permission, Permissions};
+use crate::tables::Restriction;
 
 #[cfg(test)]
 mod tests;
@@ -94,6 +97,8 @@ pub struct Users {
     rejected_passwords: Mutex<HashMap<RejectionSource, VecDeque<Tag>>>,
     /// Permission names in the file that this release does not recognize.
     pub unknown_permissions: Vec<String>,
+    /// The permissions that users do not get, by username, because they are restricted to specific tables.
+    pub(crate) withheld_permissions: BTreeMap<String, Vec<&'static str>>,
     /// Field names in the file that this release does not recognize.
     pub unknown_fields: BTreeSet<String>,
     /// Users that have permissions and an empty password.
@@ -121,8 +126,8 @@ struct RejectionSource {
 pub struct Grant {
     /// The granted permissions.
     pub permissions: Permissions,
-    /// The tables that may be queried, or `None` for all tables.
-    pub tables: Option<Arc<[String]>>,
+    /// The tables that may be accessed, or `None` for all tables.
+    pub tables: Option<Arc<TableGrants>>,
     /// Whether writes that change the schema are rejected.
     pub rejects_schema_changes: bool,
     /// The entry's username, or `None` for anonymous access.
@@ -198,6 +203,7 @@ impl Users {
             tokens: HashMap::new(),
             rejected_passwords: Mutex::default(),
             unknown_permissions: Vec::new(),
+            withheld_permissions: BTreeMap::new(),
             unknown_fields: BTreeSet::new(),
             empty_passwords: Vec::new(),
             duplicate_users: BTreeSet::new(),
@@ -245,6 +251,16 @@ impl Users {
         Ok(())
     }
 
+    /// Returns an error if permissions have been withheld from the user `name`.
+    pub fn check_withheld_permissions(&self, name: &str) -> Result<(), Error> {
+        self.withheld_permissions.get(name).map_or(Ok(()), |names| {
+            Err(Error::WithheldPermissions {
+                user: name.to_owned(),
+                names: names.join(", "),
+            })
+        })
+    }
+
     /// Returns the permissions that all callers have, including anonymous ones.
     pub fn public_permissions(&self) -> Permissions {
         self.public_permissions
@@ -254,13 +270,18 @@ impl Users {
     /// `key`, the digest cannot be used to guess a password. Nodes of adjacent releases must compute the same value.
     pub(crate) fn compute_digest(&self, key: &Key) -> u64 {
         let describe = |grant: &Grant| {
-            let tables = grant.tables.as_deref().map(BTreeSet::from_iter);
+            let tables = grant.tables.as_deref();
             let mut fields = vec![
                 json!(grant.name.as_deref()),
                 json!(grant.permissions.bits()),
-                json!(tables),
+                json!(tables.map(|tables| Vec::from_iter(tables.names()))),
             ];
-            // The digest of a file that does not use this restriction stays the same.
+            // The digest of a file that does not use these restrictions stays the same.
+            fields.extend(
+                tables
+                    .filter(|tables| tables.allows_writes())
+                    .map(|tables| json!(tables.permission_names())),
+            );
             fields.extend(grant.rejects_schema_changes.then(|| json!("no_schema_changes")));
             fields
         };
@@ -465,13 +486,25 @@ impl Users {
     fn add_entry(&mut self, entry: Entry) -> Result<(), String> {
         let name = entry.username.unwrap_or_default();
         let mut permissions = Permissions::default();
+        let mut grants = TableGrants::default();
         for permission in entry.perms.unwrap_or_default() {
-            match Permissions::from_name(&permission) {
-                Some(named) => permissions = permissions.union(named),
-                None => self.unknown_permissions.push(permission),
+            if let Some(named) = Permissions::from_name(&permission) {
+                permissions = permissions.union(named);
+            } else if let Some((table, action)) = TableAction::parse_grant(&permission) {
+                grants.add(table, &[action]);
+            } else {
+                self.unknown_permissions.push(permission);
             }
         }
-        let tables = entry.tables.map(Arc::from);
+        let mut tables = None;
+        if entry.tables.is_some() || grants != TableGrants::default() {
+            let restriction = Restriction::new(permissions, entry.tables.as_deref(), grants);
+            permissions = restriction.permissions;
+            tables = Some(Arc::new(restriction.grants));
+            if !restriction.withheld.is_empty() {
+                self.withheld_permissions.insert(name.clone(), restriction.withheld);
+            }
+        }
         let rejects_schema_changes = entry.no_schema_changes.unwrap_or_default();
         if name == WILDCARD_USER {
             if rejects_schema_changes {
@@ -482,7 +515,7 @@ impl Users {
             }
             if tables.is_some() {
                 return Err(
-                    "\"tables\" is not allowed for user \"*\"; only named users can be restricted to specific tables"
+                    "\"tables\" and grants are not allowed for user \"*\"; only named users can be restricted to tables"
                         .to_owned(),
                 );
             }
@@ -570,6 +603,14 @@ pub enum Error {
         path: String,
         /// The line on which the list ends.
         line: usize,
+    },
+    /// A user has permissions that contradict its table restriction. The file is used without those permissions.
+    #[error("user {user} is restricted to specific tables, and therefore cannot have these permissions: {names}")]
+    WithheldPermissions {
+        /// The username.
+        user: String,
+        /// The names of the permissions.
+        names: String,
     },
     /// The `-join-as` user has only a password hash, so this node cannot authenticate as that user.
     #[error(

@@ -6,6 +6,7 @@ pub mod cli_docs;
 pub mod config_file;
 pub mod duration;
 pub mod environment_file;
+pub mod grants;
 pub mod pg_dump;
 pub mod responses;
 pub mod restore_point;

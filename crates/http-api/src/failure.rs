@@ -173,8 +173,9 @@ fn go_style_os_error(error: &str) -> String {
 pub fn access_denied(denied: AccessDenied) -> ApiResponse {
     match denied {
         AccessDenied::Throttled | AccessDenied::NoTicketKey => retry_later(denied),
-        AccessDenied::Unauthorized | AccessDenied::MissingPermission(_) | AccessDenied::InvalidTicket => {
-            ApiResponse::failure(StatusCode::UNAUTHORIZED, denied)
-        }
+        AccessDenied::Unauthorized
+        | AccessDenied::MissingPermission(_)
+        | AccessDenied::Restricted(_)
+        | AccessDenied::InvalidTicket => ApiResponse::failure(StatusCode::UNAUTHORIZED, denied),
     }
 }

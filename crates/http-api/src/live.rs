@@ -113,7 +113,7 @@ struct QueryKey {
     encoded_statement: Vec<u8>,
     key_columns: String,
     format: CellFormat,
-    tables: Option<Arc<[String]>>,
+    tables: Option<Arc<common::grants::TableGrants>>,
 }
 
 /// Limits the combined message rate of all live queries on a node. Each message advances the stored instant by
@@ -333,7 +333,7 @@ impl MessageSource for Subscription {
     }
 
     fn restrict_to(&mut self, identity: &CallerIdentity) -> bool {
-        identity.can_read_all(self.identity.tables().map(Arc::as_ref))
+        identity.covers_reads(&self.identity)
     }
 }
 

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use common::grants::TableGrants;
 use prost::Message;
 use prost::encoding::{self, DecodeContext};
 
@@ -60,6 +61,9 @@ pub struct Author {
     /// Whether the command may change the schema. Only the leader uses this field, before it proposes the entry.
     #[prost(enumeration = "SchemaPolicy", tag = "2")]
     pub schema_policy: i32,
+    /// The tables to which the command is restricted, if any. Only the leader uses this field too.
+    #[prost(message, optional, tag = "3")]
+    pub grants: Option<TableGrants>,
 }
 
 /// Whether a user's writes may change the main database's `schema_version`, `user_version` or `application_id`.
@@ -88,6 +92,7 @@ impl Author {
         Self {
             name: name[..name.floor_char_boundary(Self::NAME_BYTES_MAX)].to_owned(),
             schema_policy: schema_policy.into(),
+            grants: None,
         }
     }
 }

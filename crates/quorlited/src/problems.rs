@@ -118,6 +118,10 @@ impl ProcessChecks {
                 auth::users::Error::TrailingText { .. } => {
                     "the -auth file has text after its list of users, which is ignored"
                 }
+                auth::users::Error::WithheldPermissions { .. } => {
+                    "the -auth file gives a user with a table restriction permissions that would bypass it, so they are \
+                     withheld; the log names them"
+                }
                 // The error is not included, because it may quote a password.
                 _ => "the -auth file could not be reloaded, so its last valid version remains in effect",
             };

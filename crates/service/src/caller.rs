@@ -4,7 +4,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-use auth::{AccessControl, CallerIdentity, Permission};
+use auth::{AccessControl, AccessDenied, CallerIdentity, Permission};
 use protocol::entry::{Author, SchemaPolicy};
 
 use crate::error::{Error, FailureKind};
@@ -69,7 +69,10 @@ impl Caller {
         } else {
             SchemaPolicy::RejectChanges
         };
-        Some(Author::new(self.identity.name()?, schema_policy))
+        Some(Author {
+            grants: self.identity.write_grants().map(|grants| grants.as_ref().clone()),
+            ..Author::new(self.identity.name()?, schema_policy)
+        })
     }
 
     /// Returns a caller for a step that only finishes what this caller has begun, and therefore survives a revocation.
@@ -97,8 +100,13 @@ impl Caller {
 
 /// Fails with [`FailureKind::Unauthorized`] unless `caller` has `permission`.
 pub fn authorize(caller: &Caller, permission: Permission) -> Result<(), Error> {
-    let required = caller.identity.require(permission);
-    required.map_err(|denied| Error::new(FailureKind::Unauthorized, denied.to_string()))
+    Ok(caller.identity.require(permission)?)
+}
+
+impl From<AccessDenied> for Error {
+    fn from(denied: AccessDenied) -> Self {
+        Self::new(FailureKind::Unauthorized, denied.to_string())
+    }
 }
 
 /// Writes an operation of `caller` and its result to the audit log, if audit logging is enabled.

@@ -22,6 +22,7 @@ pub async fn dry_run(node: &Node, caller: &Caller, kind: RequestKind, sql: SqlRe
         RequestKind::Request | RequestKind::Query => Permission::Request,
     };
     authorize(caller, permission)?;
+    caller.identity.require_unrestricted_writes("use dry runs")?;
     check_pragmas(&sql.statements)?;
     if node.is_leader(Leadership::Active) {
         node.writer().check_not_restoring()?;

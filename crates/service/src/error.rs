@@ -280,7 +280,7 @@ fn find_sqlite_code(error: &store::Error) -> i32 {
             TransactionLimit::Size => SQLITE_TOOBIG,
             TransactionLimit::SchemaChanges => SQLITE_AUTH,
         },
-        E::Discarded(DiscardedWrite::ChangesSchema) => SQLITE_AUTH,
+        E::Discarded(DiscardedWrite::ChangesSchema | DiscardedWrite::Denied(_)) => SQLITE_AUTH,
         E::Discarded(DiscardedWrite::CorruptPage(_)) => SQLITE_CORRUPT,
         _ => 0,
     }

@@ -4,9 +4,10 @@ use std::mem;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use auth::{AccessControl, Permission};
+use auth::{AccessControl, AccessDenied, Permission};
 use metrics::{Histogram, Registry};
 use protocol::request::{RequestKind, Statement, WriteReply};
+use sql_syntax::Setting;
 use sqlite::QueryOptions;
 use store::Node;
 use store::error::DiscardedWrite;
@@ -24,6 +25,9 @@ use crate::revocation::PermissionWatch;
 
 /// How often a write whose permission was revoked is canceled again, because it could not be canceled yet.
 const CANCEL_RETRY_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The longest that a user with a table restriction can occupy the writer, which all users share.
+const RESTRICTED_WRITE_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// Proposes writes to the local store, runs reads on its database, and measures both.
 pub(crate) struct SqlExecutor {
@@ -52,10 +56,15 @@ impl SqlExecutor {
         sql: &mut SqlRequest,
         kind: RequestKind,
     ) -> Result<WriteReply, RouteError> {
+        let mut execution_time_max = sql.execution_time_max(&self.node);
+        if caller.identity.write_grants().is_some() {
+            check_restricted_session(sql).map_err(Error::from)?;
+            execution_time_max = execution_time_max.min(RESTRICTED_WRITE_TIME_MAX);
+        }
         let watch = PermissionWatch::new(&self.access, caller, Permission::Execute);
         let options = WriteOptions {
             query_id: watch.is_active().then(|| self.node.proposal_queue().next_query_id()),
-            execution_time_max: sql.execution_time_max(&self.node),
+            execution_time_max,
             busy_timeout_ms: sql.busy_timeout_ms,
             client_id: sql.client_id,
             client: caller.client,
@@ -118,7 +127,7 @@ impl SqlExecutor {
             .confirm_read(make_read_request(caller, sql.read.unwrap_or_default()))
             .await?;
         let mut session = sql.session.unwrap_or_default();
-        let bit = sql_syntax::Setting::ForeignKeys.bit();
+        let bit = Setting::ForeignKeys.bit();
         if session.setting(bit).is_none() {
             session.set(bit, self.node.transactions().enforces_foreign_keys());
         }
@@ -205,6 +214,24 @@ impl RequestDurations {
             RequestKind::Query => &self.query,
             RequestKind::Request => &self.request,
         }
+    }
+}
+
+/// Fails if the session has changed a setting with which a write could evade the schema's constraints or triggers.
+fn check_restricted_session(sql: &SqlRequest) -> Result<(), AccessDenied> {
+    let session = sql.session.unwrap_or_default();
+    let is_harmless = |setting: Setting| {
+        let is_stricter_if_on = matches!(setting, Setting::ForeignKeys | Setting::QueryOnly);
+        match session.setting(setting.bit()) {
+            None => true,
+            Some(true) => is_stricter_if_on,
+            Some(false) => setting != Setting::ForeignKeys,
+        }
+    };
+    if Setting::ALL.into_iter().all(is_harmless) {
+        Ok(())
+    } else {
+        Err(AccessDenied::Restricted("write after changing a PRAGMA"))
     }
 }
 

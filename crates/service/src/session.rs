@@ -299,8 +299,7 @@ impl<'r> Session<'r> {
 
     async fn describe_first_statement(&self, text: &str) -> Result<StatementDescription, Error> {
         if self.caller.identity.tables().is_some() {
-            let text = "users restricted to specific tables cannot describe statements";
-            return Err(Error::new(FailureKind::Unauthorized, text));
+            return Err(auth::AccessDenied::Restricted("describe statements").into());
         }
         let first = sql_syntax::split_statements(text).next().unwrap_or_default();
         if let StatementKind::Control(_) | StatementKind::Set(..) | StatementKind::Timeout(_) =

@@ -699,9 +699,9 @@ fn owner_policy(token: TransactionToken) -> Policy {
 /// again, because its users file may differ from the forwarding node's.
 fn authorize_transaction(caller: &Caller, permission: Permission) -> Result<(), Error> {
     authorize(caller, permission)?;
-    if caller.identity.tables().is_some() {
-        let text = "users restricted to specific tables cannot use transactions";
-        return Err(Error::new(FailureKind::Unauthorized, text));
+    let may_write = permission != Permission::Query;
+    if caller.identity.tables().is_some() || may_write && caller.identity.write_grants().is_some() {
+        return Err(auth::AccessDenied::Restricted("use transactions").into());
     }
     Ok(())
 }

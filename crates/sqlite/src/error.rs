@@ -112,8 +112,12 @@ pub enum Error {
     Unrepeatable(SqlError),
     /// A write that is not in the log has changed the schema, although its user must not. The caller must roll back the
     /// transaction and fail the write.
-    #[error("permission denied: this user cannot change the schema (--no-schema-changes)")]
+    #[error("permission denied: this user cannot change the schema")]
     SchemaChangeRejected,
+    /// A write that is not in the log has exceeded the grants of its user. The caller must roll back the transaction and
+    /// fail the write.
+    #[error("permission denied: {0}")]
+    TableAccessDenied(String),
     /// An I/O error outside SQLite.
     #[error("could not {what}")]
     Io {
@@ -233,6 +237,7 @@ impl Error {
             | Self::Poisoned { .. }
             | Self::Unrepeatable(_)
             | Self::SchemaChangeRejected
+            | Self::TableAccessDenied(_)
             | Self::Io { .. }
             | Self::Busy
             | Self::SchemaMemoryExhausted
@@ -267,6 +272,7 @@ impl Error {
             | Self::CorruptDatabase { .. }
             | Self::Unrepeatable(_)
             | Self::SchemaChangeRejected
+            | Self::TableAccessDenied(_)
             | Self::Busy
             | Self::SchemaMemoryExhausted
             | Self::SnapshotExpired { .. }
@@ -318,6 +324,7 @@ impl Error {
             | Self::Poisoned { .. }
             | Self::Unrepeatable(_)
             | Self::SchemaChangeRejected
+            | Self::TableAccessDenied(_)
             | Self::Io { .. }
             | Self::Busy
             | Self::SchemaMemoryExhausted

@@ -227,6 +227,9 @@ pub enum DiscardedWrite {
     /// The write changes the schema, and its user must not do that.
     #[error("{}; the write had no effect", sqlite::Error::SchemaChangeRejected)]
     ChangesSchema,
+    /// The write exceeds the grants of its user.
+    #[error("{0}; the write had no effect")]
+    Denied(String),
     /// The leader rejected the write without executing it, because the same write has recently caused two crashes.
     #[error(
         "this request has crashed the server twice, so it is rejected for 10 minutes and had no effect; change the \

@@ -120,7 +120,8 @@ impl Applier {
     ///
     /// # Errors
     ///
-    /// See [`Self::apply`]. Returns [`Error::SchemaChangeRejected`] if the entry violates the policy of its author.
+    /// See [`Self::apply`]. Returns [`Error::SchemaChangeRejected`] or [`Error::TableAccessDenied`] if the entry
+    /// exceeds the rights of its author.
     /// After an error or an interrupt, the caller must call [`Self::undo_transaction`].
     pub fn execute_ahead(&mut self, entry: Entry, memory_bytes_max: i64) -> Result<LeaderTransaction<'_>, Error> {
         let ReplicaDatabase { writer, keys } = &mut self.database;

@@ -220,11 +220,17 @@ fn begin_tentative_entry(transaction: &mut ApplyTransaction<'_>, entry: &Entry, 
         Some(CommandAction::Load(load)) if load.form() == LoadFormat::Tables => committed_limit / 8 * 7,
         _ => i64::try_from(Share::Apply.limit()).unwrap_or(i64::MAX),
     };
-    transaction.write.begin_entry(EntryOptions {
+    let scope = transaction.write.begin_entry(EntryOptions {
         finality: Finality::Tentative,
         memory_bytes_max: Some(committed_limit.min(budget_bytes)),
         hashes_rows: true,
-    })
+    });
+    if let EntryBody::Command(command) = &entry.body
+        && let Some(grants) = command.author.as_ref().and_then(|author| author.grants.as_ref())
+    {
+        scope.restrict_to(grants);
+    }
+    scope
 }
 
 /// Executes `entry` in the empty `transaction`, rolling back and retrying as needed, and returns its reply.

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
+use common::grants::TableAction;
 use futures_util::stream;
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderMap, HeaderValue};
 use hyper::{Method, StatusCode};
@@ -101,6 +102,7 @@ async fn handle_changes(request: &mut ApiRequest, service: &Service) -> HandlerR
         Err(error) if client_should_reconnect(request, &error) => return Ok(make_reconnect_response()),
         Err(error) => return Err(failure::operation_error(request, "", &error).into()),
     };
+    let is_exact = request.params.has_flag("exact");
     let mut source = ChangeSource {
         state: Arc::clone(&request.state),
         sent_id: ids.make_id(reader.position()),
@@ -108,9 +110,14 @@ async fn handle_changes(request: &mut ApiRequest, service: &Service) -> HandlerR
         memory_denied_at: None,
         ids,
         tables: parse_tables(&request.params),
-        has_ticket: parse_ticket(request).is_some(),
+        hides_schema: is_exact || parse_ticket(request).is_some(),
+        reports_backlog_end: is_exact,
         row_ids_only: request.params.text("values").is_some_and(|value| value == "false"),
-        format: request.params.style().into(),
+        format: if is_exact {
+            CellFormat::Exact
+        } else {
+            request.params.style().into()
+        },
         feed: FeedEncoder::new(ChangeView::all()),
     };
     source.restrict_to(&request.caller.identity);
@@ -294,7 +301,9 @@ struct ChangeSource {
     /// The tables that the client requested, in lowercase; empty means all tables.
     tables: BTreeSet<String>,
     /// A ticket's holder receives no schema changes, because their SQL can describe other tables.
-    has_ticket: bool,
+    hides_schema: bool,
+    /// Whether a heartbeat is due as soon as the stream has caught up for the first time.
+    reports_backlog_end: bool,
     row_ids_only: bool,
     format: CellFormat,
     feed: FeedEncoder,
@@ -368,6 +377,9 @@ impl MessageSource for ChangeSource {
                 tokio::task::yield_now().await;
                 continue;
             }
+            if self.reader.backlog_bytes() == 0 && std::mem::take(&mut self.reports_backlog_end) {
+                return Ok(render_heartbeat(self.heartbeat_id(), framing).into());
+            }
             self.reader.wait_for_changes().await;
             tokio::time::sleep(BATCH_DELAY).await;
         }
@@ -384,13 +396,14 @@ impl MessageSource for ChangeSource {
     fn restrict_to(&mut self, identity: &CallerIdentity) -> bool {
         let requested = self.tables.clone();
         let allowed = identity.tables().cloned();
-        let has = |names: &[String], table: &str| names.iter().any(|name| name.eq_ignore_ascii_case(table));
         self.feed.view = Arc::new(ChangeView {
             is_filtered: !requested.is_empty() || allowed.is_some(),
-            includes_schema: allowed.is_none() && !self.has_ticket,
+            includes_schema: allowed.is_none() && !self.hides_schema,
             tables: Box::new(move |table| {
                 (requested.is_empty() || requested.contains(&table.to_ascii_lowercase()))
-                    && allowed.as_ref().is_none_or(|allowed| has(allowed, table))
+                    && allowed
+                        .as_ref()
+                        .is_none_or(|allowed| allowed.allows(table, TableAction::Select))
             }),
             row_ids_only: self.row_ids_only,
             format: self.format,
@@ -457,7 +470,7 @@ impl<S: MessageSource> OpenStream<S> {
     async fn next_chunk(&mut self) -> Option<(Bytes, bool)> {
         if !std::mem::replace(&mut self.has_begun, true) {
             // Send a heartbeat immediately, because the response headers are only flushed with the first chunk.
-            return Some((self.render_heartbeat().into(), true));
+            return Some((render_heartbeat(self.source.heartbeat_id(), self.framing).into(), true));
         }
         let mut stopping = self.state.subscribe_to_stop();
         let next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
@@ -480,7 +493,7 @@ impl<S: MessageSource> OpenStream<S> {
                 () = tokio::time::sleep_until(check_at) => {}
             }
             if Instant::now() >= next_heartbeat {
-                return Some((self.render_heartbeat().into(), true));
+                return Some((render_heartbeat(self.source.heartbeat_id(), self.framing).into(), true));
             }
         }
     }
@@ -504,17 +517,6 @@ impl<S: MessageSource> OpenStream<S> {
         }
     }
 
-    /// Returns a heartbeat, which carries no message but includes the position from which the client can resume, if
-    /// there is one.
-    fn render_heartbeat(&mut self) -> Vec<u8> {
-        match (self.source.heartbeat_id(), self.framing) {
-            (Some(id), Framing::EventStream) => format!("retry: {RECONNECT_DELAY_MS}\nid: {id}\n\n").into_bytes(),
-            (Some(id), Framing::JsonLines) => format!("{{\"id\":\"{id}\",\"through\":{}}}\n", id.index).into_bytes(),
-            (None, Framing::EventStream) => format!("retry: {RECONNECT_DELAY_MS}\n\n").into_bytes(),
-            (None, Framing::JsonLines) => b"\n".to_vec(),
-        }
-    }
-
     fn render_error(&self, error: &str) -> Bytes {
         let message = FeedMessage {
             json: serde_json::json!({ "error": error }).to_string().into(),
@@ -523,5 +525,16 @@ impl<S: MessageSource> OpenStream<S> {
         let mut chunk = OutputBuffer::default();
         self.framing.render(&[message], None, &mut chunk);
         chunk.take()
+    }
+}
+
+/// Returns a heartbeat, which carries no message but includes the position from which the client can resume, if
+/// there is one.
+fn render_heartbeat(id: Option<EventId>, framing: Framing) -> Vec<u8> {
+    match (id, framing) {
+        (Some(id), Framing::EventStream) => format!("retry: {RECONNECT_DELAY_MS}\nid: {id}\n\n").into_bytes(),
+        (Some(id), Framing::JsonLines) => format!("{{\"id\":\"{id}\",\"through\":{}}}\n", id.index).into_bytes(),
+        (None, Framing::EventStream) => format!("retry: {RECONNECT_DELAY_MS}\n\n").into_bytes(),
+        (None, Framing::JsonLines) => b"\n".to_vec(),
     }
 }

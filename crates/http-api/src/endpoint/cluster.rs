@@ -294,6 +294,9 @@ async fn handle_me(request: &mut ApiRequest) -> HandlerResult {
     let admitted: Vec<_> = join_all(checks).await.into_iter().flatten().collect();
     let permissions: Vec<&str> = admitted.iter().map(|(name, _)| *name).collect();
     let user = admitted.iter().find_map(|(_, identity)| identity.name());
-    let tree = json!({"permissions": permissions, "user": user});
+    let mut tree = json!({"permissions": permissions, "user": user});
+    if let Some(grants) = admitted.iter().find_map(|(_, identity)| identity.tables()) {
+        tree["grants"] = grants.permission_names().into();
+    }
     Ok(ApiResponse::json_value(&tree, request.params.has_flag("pretty")))
 }

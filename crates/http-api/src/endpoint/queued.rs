@@ -40,6 +40,10 @@ const KEY_MESSAGE: &str = "a queued write cannot have an idempotency key; remove
 /// `wait`. `node` is `None` while this node is starting.
 pub async fn execute(request: &mut ApiRequest, node: Option<&Node>) -> HandlerResult {
     request.state.sql_metrics.queued_writes.inc();
+    // A denial would come after the write has been acknowledged.
+    if let Err(denied) = request.caller.identity.require_unrestricted_writes("queue writes") {
+        return Err(ApiResponse::failure(StatusCode::UNAUTHORIZED, denied.to_string()).into());
+    }
     let body = request.read_body().await?;
     if parse_idempotency_key(&request.headers, request.caller.identity.name(), || 0)?.is_some() {
         return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, KEY_MESSAGE).into());

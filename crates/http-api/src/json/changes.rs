@@ -57,6 +57,8 @@ pub enum CellFormat {
     Stored,
     /// `stored_values` with `lossy_text`: invalid UTF-8 is replaced with U+FFFD.
     StoredLossy,
+    /// The change feed's `exact`: text that is not valid UTF-8 is written as `{"text":[BYTE,…]}`.
+    Exact,
 }
 
 impl From<ResponseStyle> for CellFormat {
@@ -88,9 +90,16 @@ impl CellFormat {
         match (cell, self) {
             (CellRef::Null, _) => json.null(),
             (CellRef::Integer(value), _) => json.integer(value),
-            (CellRef::Real(value), Self::Stored | Self::StoredLossy) => json.value(|out| push_stored_real(out, value)),
+            (CellRef::Real(value), Self::Stored | Self::StoredLossy | Self::Exact) => {
+                json.value(|out| push_stored_real(out, value))
+            }
             (CellRef::Real(value), _) => json.value(|out| writer::push_float(out, value)),
             (CellRef::Text(text), _) if self == Self::StoredLossy || str::from_utf8(text).is_ok() => json.string(text),
+            (CellRef::Text(bytes), Self::Exact) => {
+                json.begin_object();
+                self.write_cell(json.key("text"), CellRef::Blob(bytes));
+                json.end_object();
+            }
             (CellRef::Text(bytes) | CellRef::Blob(bytes), Self::Base64Blobs) => {
                 json.value(|out| writer::push_base64(out, &STANDARD, bytes))
             }

@@ -12,6 +12,7 @@ use auth::Permissions;
 use auth::users::WILDCARD_USER;
 use chrono::{NaiveDate, Utc};
 use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser};
+use common::grants::TableAction;
 use common::setup_directory::{DEFINITION_FILE, SERVICE_SETTINGS_FILE};
 use common::terminal::{format_columns, read_password};
 use serde_json::{Value, json};
@@ -22,9 +23,6 @@ use super::files::{
 use super::setup::{self, NODE_USER, USERS_FILE};
 use super::users_file::{Secret, SecretKind, UserChange, UserEntry, UsersFile, validate_users};
 use crate::process::file_error;
-
-/// The permissions that let a client access every table, regardless of `--tables`.
-const UNRESTRICTED_PERMISSIONS: [&str; 4] = ["all", "execute", "load", "backup"];
 
 /// A subcommand of `quorlited user`.
 #[derive(Debug, clap::Subcommand)]
@@ -63,11 +61,14 @@ pub struct AddArguments {
     #[command(flatten)]
     user: UserArguments,
     /// Comma-separated permissions.
-    #[arg(long, required = true, value_delimiter = ',', value_parser = PossibleValuesParser::new(Permissions::names()))]
+    #[arg(long, required_unless_present = "grant", value_delimiter = ',', value_parser = PossibleValuesParser::new(Permissions::names()))]
     perms: Vec<String>,
-    /// Restrict the query permission to these comma-separated tables.
+    /// Restrict the permissions query and execute to these comma-separated tables.
     #[arg(long, value_delimiter = ',', value_parser = NonEmptyStringValueParser::new())]
     tables: Vec<String>,
+    /// Allow only select, insert, update or delete on a table, e.g. reading:insert; comma-separated or repeated.
+    #[arg(long, value_name = "TABLE:ACTION", value_delimiter = ',', value_parser = parse_grant)]
+    grant: Vec<String>,
     /// Reject this user's writes if they change the schema, e.g. DROP TABLE; the user can still delete every row.
     #[arg(long)]
     no_schema_changes: bool,
@@ -122,6 +123,11 @@ impl SecretArguments {
     }
 }
 
+fn parse_grant(text: &str) -> Result<String, &'static str> {
+    let grant = TableAction::parse_grant(text).map(|_| text.to_owned());
+    grant.ok_or("expected a table, a colon, and select, insert, update or delete")
+}
+
 fn parse_last_day(text: &str) -> Result<NaiveDate, &'static str> {
     match text.parse::<NaiveDate>() {
         Ok(day) if day >= Utc::now().date_naive() => Ok(day),
@@ -169,7 +175,14 @@ fn add_user(arguments: &AddArguments) -> Result<UserChange> {
         !name.is_empty() && !name.contains(|c: char| c == ':' || c.is_control()),
         "a username must not be empty, or contain a colon or a control character"
     );
-    let mut entry = UserEntry::new(name, &arguments.perms)?;
+    let mut permissions = [arguments.perms.as_slice(), &arguments.grant].concat();
+    // A node of release 0.3.0 would apply `execute` to every table.
+    if !arguments.tables.is_empty() && permissions.extract_if(.., |name| name == "execute").count() > 0 {
+        for table in &arguments.tables {
+            permissions.extend(TableAction::WRITES.map(|action| format!("{table}:{}", action.name())));
+        }
+    }
+    let mut entry = UserEntry::new(name, &permissions)?;
     if !arguments.tables.is_empty() {
         entry.set_field("tables", arguments.tables.clone())?;
     }
@@ -250,7 +263,10 @@ fn edit_user(
     let had_administrator = has_administrator(&file);
     let change = edit(&mut file)?;
     let text = file.to_string();
-    validate_users(&text).map_err(file_error("update", &path))?;
+    let users = validate_users(&text).map_err(file_error("update", &path))?;
+    if matches!(change, UserChange::Added(_)) {
+        users.check_withheld_permissions(&user.name)?;
+    }
 
     let mut report = describe_change(&file, &user.name, &change);
     if let Some(dir) = setup_dir {
@@ -300,18 +316,9 @@ fn find_access_warning(file: &UsersFile, user: &UserArguments, change: &UserChan
             let differs = |other: &&UserEntry| {
                 other.name() == user.name && other.rejects_schema_changes() != entry.rejects_schema_changes()
             };
-            if file.list_effective_entries().iter().any(differs) {
-                return Some(format!(
-                    "--no-schema-changes restricts only one secret of {}, and not the other",
-                    user.name
-                ));
-            }
-            let mut names = entry.permission_names();
-            names.retain(|name| UNRESTRICTED_PERMISSIONS.contains(&name.as_str()));
-            (entry.field("tables").is_array() && !names.is_empty()).then(|| {
+            file.list_effective_entries().iter().any(differs).then(|| {
                 format!(
-                    "--tables restricts only the query permission; with --perms {}, {} can access every table",
-                    names.join(","),
+                    "--no-schema-changes restricts only one secret of {}, and not the other",
                     user.name
                 )
             })

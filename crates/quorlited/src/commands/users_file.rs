@@ -6,7 +6,7 @@
 //! A token rotation needs no additional state. A user can have several tokens, and a new token is appended to the file,
 //! so the user's last token is the newest.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::fmt;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
@@ -17,7 +17,7 @@ use ring::hmac::{HMAC_SHA256, Key};
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) enum SecretKind {
     /// Many of rqlite's client libraries cannot send a token.
     Password,
@@ -103,11 +103,9 @@ impl UsersFile {
 
     /// Returns the entries that no later entry replaces.
     pub(super) fn list_effective_entries(&self) -> Vec<&UserEntry> {
-        let mut effective: Vec<&UserEntry> = Vec::new();
-        for entry in &self.entries {
-            effective.retain(|earlier| !entry.replaces(earlier));
-            effective.push(entry);
-        }
+        let mut keys = HashSet::new();
+        let mut effective = Vec::from_iter(self.entries.iter().rev().filter(|entry| keys.insert(entry.key())));
+        effective.reverse();
         effective
     }
 
@@ -222,10 +220,8 @@ impl UsersFile {
     /// Removes the selected entries, and returns their number. Fails if one of their tokens would stay valid.
     fn revoke_entries(&mut self, is_selected: impl Fn(&UserEntry) -> bool) -> Result<usize> {
         let (revoked, kept): (Vec<_>, Vec<_>) = self.entries.iter().cloned().partition(is_selected);
-        if let Some(other) = kept
-            .iter()
-            .find(|other| revoked.iter().any(|entry| entry.replaces(other)))
-        {
+        let revoked_keys: HashSet<_> = revoked.iter().map(UserEntry::key).collect();
+        if let Some(other) = kept.iter().find(|other| revoked_keys.contains(&other.key())) {
             bail!(
                 "user {} has the same token, so the token would stay valid; delete one of its entries from the users file",
                 other.name()
@@ -358,12 +354,11 @@ impl UserEntry {
         self.name() == name && self.kind() == Some(kind)
     }
 
-    /// Returns whether a node ignores `earlier` if this entry follows it.
-    fn replaces(&self, earlier: &Self) -> bool {
-        match self.kind() {
-            kind if kind != earlier.kind() => false,
-            Some(SecretKind::Token) => self.token_hash() == earlier.token_hash(),
-            Some(SecretKind::Password) | None => self.name() == earlier.name(),
+    /// A node ignores an entry if a later one has the same key.
+    fn key(&self) -> (Option<SecretKind>, String) {
+        match (self.kind(), self.token_hash()) {
+            (kind @ Some(SecretKind::Token), Some(hash)) => (kind, hash),
+            (kind, _) => (kind, self.name()),
         }
     }
 

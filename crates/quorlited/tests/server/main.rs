@@ -32,6 +32,7 @@ mod script_routes;
 mod slow_writes;
 mod stream_values;
 mod system_tables;
+mod table_grants;
 mod telemetry;
 mod time_zone;
 mod tls;

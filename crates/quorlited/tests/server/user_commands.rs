@@ -208,6 +208,16 @@ fn invalid_edits_change_nothing() {
         ("add f eve --perms all --token --expires 2020-01-01", "in the past"),
         ("add f '*' --perms all --token", "cannot have a password or a token"),
         ("add f '*' --perms query --tables t", "not allowed"),
+        ("add f '*' --grant t:insert", "not allowed"),
+        ("add f device --grant t:drop", "select, insert, update or delete"),
+        (
+            "add f device --grant t:insert --perms query",
+            "cannot have these permissions: query",
+        ),
+        (
+            "add f device --tables t --perms query,backup",
+            "cannot have these permissions: backup",
+        ),
         ("add . eve --perms all", "contains no cluster.json"),
         ("remove f eve", "does not exist"),
         ("remove f copy", "would stay valid"),
@@ -341,10 +351,7 @@ fn edit_with_a_surprising_effect_on_access_prints_a_warning() {
         ("add f root --token --perms all", None),
         ("add f admin --token --perms all", None),
         ("add f reader --token --perms query --tables t", None),
-        (
-            "add f writer --token --perms query,execute --tables t",
-            Some("--tables restricts only"),
-        ),
+        ("add f writer --token --perms query,execute --tables t", None),
         ("remove f root", None),
         ("remove f admin", Some("no administrator remains")),
         ("remove f reader", None),

@@ -14,7 +14,7 @@
 #![allow(unsafe_code)]
 
 use std::cell::{Cell, RefCell};
-use std::ffi::{CStr, CString, c_char, c_int};
+use std::ffi::{CStr, CString, c_char, c_int, c_void};
 use std::marker::PhantomData;
 use std::ptr::NonNull;
 use std::sync::Arc;
@@ -477,6 +477,22 @@ impl CachedStatement<'_> {
     pub(crate) fn take_full_scan_flag(&mut self) -> bool {
         // SAFETY: the statement is alive.
         unsafe { ffi::sqlite3_stmt_status(self.pointer(), ffi::SQLITE_STMTSTATUS_FULLSCAN_STEP, 1) != 0 }
+    }
+
+    /// Calls `visit` with each table that the statement's own text uses, and the sum of its actions on that table. Only
+    /// a write connection records them; see `table-access.patch`.
+    pub(crate) fn visit_tables(&mut self, has_run: bool, mut visit: &mut dyn FnMut(&str, u32)) {
+        type Visitor = unsafe extern "C" fn(*mut c_void, *const c_char, u32);
+        unsafe extern "C" {
+            fn quorlite_visit_tables(statement: *mut ffi::sqlite3_stmt, has_run: c_int, on: Visitor, data: *mut c_void);
+        }
+        unsafe extern "C" fn on_table(data: *mut c_void, table: *const c_char, actions: u32) {
+            // SAFETY: `data` points to `visit` in the running `visit_tables` call, and `table` is NUL-terminated.
+            let (visit, table) = unsafe { (&mut *data.cast::<&mut dyn FnMut(&str, u32)>(), CStr::from_ptr(table)) };
+            visit(&table.to_string_lossy(), actions);
+        }
+        // SAFETY: the statement is alive, and `visit` outlives the call.
+        unsafe { quorlite_visit_tables(self.pointer(), has_run.into(), on_table, (&raw mut visit).cast()) };
     }
 
     /// Returns whether the statement returns to the cache on drop.

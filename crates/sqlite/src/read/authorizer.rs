@@ -12,6 +12,7 @@
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
+use common::grants::{TableAction, TableGrants};
 use parking_lot::Mutex;
 use protocol::request::StatementDescription;
 use rusqlite::config::DbConfig;
@@ -29,6 +30,14 @@ use crate::system_tables;
 
 #[cfg(test)]
 mod tests;
+
+/// The PRAGMAs that report the columns or keys of one table, each as the name of its table-valued function.
+const TABLE_PRAGMA_FUNCTIONS: [&str; 4] = [
+    "pragma_foreign_key_list",
+    "pragma_index_list",
+    "pragma_table_info",
+    "pragma_table_xinfo",
+];
 
 /// The class of a SQL string, which determines where it can run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,7 +82,7 @@ pub(crate) enum DenyReason {
 pub(crate) struct ReadAuthorizer {
     state: Mutex<AuthorizerState>,
     /// The tables and views that may be read. If this has not been set, reads are not restricted to a list of tables.
-    tables: OnceLock<Arc<[String]>>,
+    tables: OnceLock<Arc<TableGrants>>,
     /// Identifies tables in a statement's bytecode. Covers the ordinary tables to which access may be denied, and the
     /// virtual tables that are listed in `tables`.
     table_names: Mutex<TableNames>,
@@ -109,6 +118,8 @@ struct AuthorizerState {
     is_internal: bool,
     denied: Option<DenyReason>,
     has_pragma: bool,
+    /// Set if a restricted user's statement reports the columns or keys of one of the user's tables.
+    describes_own_table: bool,
     /// Set if the statement contains a query, and can therefore contain a join.
     has_select: bool,
     checks_integrity: bool,
@@ -246,12 +257,12 @@ impl ReadAuthorizer {
 
     /// Permanently restricts the connection to reading `tables`. Statements that are already prepared are not checked
     /// again.
-    pub(crate) fn restrict_to_tables(&self, tables: &Arc<[String]>) {
+    pub(crate) fn restrict_to_tables(&self, tables: &Arc<TableGrants>) {
         self.tables.get_or_init(|| Arc::clone(tables));
     }
 
     /// Returns the tables to which the connection has been restricted, if any.
-    pub(crate) fn restriction(&self) -> Option<&[String]> {
+    pub(crate) fn restriction(&self) -> Option<&TableGrants> {
         self.tables.get().map(Arc::as_ref)
     }
 
@@ -278,7 +289,7 @@ impl ReadAuthorizer {
         let state = self.state.lock();
         let is_pragma = state.has_pragma && !state.has_non_pragma_action;
         match prepared {
-            Ok((Some(mut statement), _)) if self.tables.get().is_some() && is_pragma => {
+            Ok((Some(mut statement), _)) if self.tables.get().is_some() && is_pragma && !state.describes_own_table => {
                 statement.exclude_from_cache();
                 Err(PrepareError::Denied(DenyReason::Pragma))
             }
@@ -356,9 +367,12 @@ impl ReadAuthorizer {
     pub(crate) fn load_schema(&self, cached_connection: &CachedConnection) -> Result<(), SqlError> {
         let listed = self.tables.get();
         let may_be_denied = |name: &str| listed.is_some() || system_tables::is_system_table(name);
-        let virtual_tables = listed.map_or(&[][..], |tables| tables);
+        let mut virtual_tables = Vec::new();
+        if let Some(tables) = listed {
+            virtual_tables.extend(tables.tables(TableAction::Select).chain(TABLE_PRAGMA_FUNCTIONS));
+        }
         *self.table_names.lock() =
-            self.bypass(|| TableNames::load(cached_connection, may_be_denied, virtual_tables))?;
+            self.bypass(|| TableNames::load(cached_connection, may_be_denied, &virtual_tables))?;
         Ok(())
     }
 
@@ -449,22 +463,28 @@ impl AuthorizerState {
     /// Authorizes an action on a connection that may read only `tables`.
     ///
     /// To read a view, its underlying tables must be listed too. The authorizer cannot safely exempt reads through a
-    /// view: SQLite identifies the view only by name, and a query could give a subquery the same name. PRAGMAs are
+    /// view: SQLite identifies the view only by name, and a query could give a subquery the same name. Most PRAGMAs are
     /// denied because they can report on any table. So is `sqlite_stat4`, which contains keys from every index.
-    fn authorize_restricted(&mut self, tables: &[String], action: &AuthAction<'_>) -> Authorization {
-        let is_listed = |name: &str| tables.iter().any(|table| table.eq_ignore_ascii_case(name));
+    fn authorize_restricted(&mut self, tables: &TableGrants, action: &AuthAction<'_>) -> Authorization {
+        // A function's PRAGMA is authorized when the statement runs.
+        let is_table_pragma = |function: &str| sql_syntax::is_one_of(function, &TABLE_PRAGMA_FUNCTIONS);
+        let is_readable = |name: &str| tables.allows(name, TableAction::Select) || is_table_pragma(name);
         match action {
             AuthAction::Read { table_name, .. }
-                if table_name.eq_ignore_ascii_case("sqlite_stat4") || !is_listed(table_name) =>
+                if table_name.eq_ignore_ascii_case("sqlite_stat4") || !is_readable(table_name) =>
             {
                 self.deny(DenyReason::Table((*table_name).to_owned()))
             }
-            // sqlite-vector's `vector_init` runs `PRAGMA table_info`, and FTS5 runs `PRAGMA data_version` during a
-            // search. `ReadAuthorizer::prepare` denies both as a client's statement.
             AuthAction::Pragma {
-                pragma_name: "table_info",
+                pragma_name,
                 pragma_value: Some(table),
-            } if is_listed(table) => self.authorize(action),
+            } if is_table_pragma(&format!("pragma_{pragma_name}"))
+                && tables.names().any(|name| name.eq_ignore_ascii_case(table)) =>
+            {
+                self.describes_own_table = true;
+                self.authorize(action)
+            }
+            // FTS5 runs `PRAGMA data_version` during a search. `ReadAuthorizer::prepare` denies it as a client's statement.
             AuthAction::Pragma { pragma_name, .. } if *pragma_name != "data_version" => self.deny(DenyReason::Pragma),
             action => self.authorize(action),
         }

@@ -24,6 +24,7 @@ use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use common::grants::TableGrants;
 use parking_lot::{Condvar, Mutex, RwLock};
 use protocol::request;
 use protocol::rows::RowSink;
@@ -169,7 +170,7 @@ impl ReaderPool {
     }
 
     /// Like [`Self::check_out`], for a query whose [`QueryOptions::tables`] are `tables`.
-    pub fn check_out_for_tables(&self, tables: Option<&[String]>, wait: Duration) -> Result<ReaderLease, Error> {
+    pub fn check_out_for_tables(&self, tables: Option<&TableGrants>, wait: Duration) -> Result<ReaderLease, Error> {
         let deadline = Instant::now() + wait.min(self.options.wait_max);
         let mut growth = Growth::Allowed;
         loop {
@@ -186,7 +187,7 @@ impl ReaderPool {
 
     fn take_or_open_reader(
         &self,
-        tables: Option<&[String]>,
+        tables: Option<&TableGrants>,
         deadline: Instant,
         growth: Growth,
     ) -> Result<ReaderLease, Error> {
@@ -383,7 +384,12 @@ impl GenerationPool {
     /// Takes the most recently used idle reader whose restriction is `tables`, waiting until `deadline` if there is no
     /// room for another. `Ok(None)` means that the caller should open a new reader, which has already been counted
     /// toward the limit.
-    fn take_idle(&self, tables: Option<&[String]>, deadline: Instant, growth: Growth) -> Result<Option<Reader>, Error> {
+    fn take_idle(
+        &self,
+        tables: Option<&TableGrants>,
+        deadline: Instant,
+        growth: Growth,
+    ) -> Result<Option<Reader>, Error> {
         let is_full = |state: &mut PoolState| match growth {
             Growth::Allowed => state.idle.is_empty() && !self.has_room(state),
             Growth::Denied => state.idle.is_empty() && state.open > 0,

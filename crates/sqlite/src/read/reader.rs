@@ -26,6 +26,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use common::grants::TableGrants;
 use protocol::request::{SessionContext, StatementDescription};
 use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use protocol::{fault, request};
@@ -122,7 +123,7 @@ pub struct QueryOptions {
     /// If true, only the first statement of each SQL string runs, and the rest of the string is ignored.
     pub first_only: bool,
     /// The tables and views that may be read, or `None` for all. A reader keeps its restriction permanently.
-    pub tables: Option<Arc<[String]>>,
+    pub tables: Option<Arc<TableGrants>>,
     /// Whether the node runs the query for itself, e.g. for `/status`. The statement statistics then omit it.
     pub is_internal: bool,
     /// The settings and counters of the client's session.
@@ -305,7 +306,7 @@ impl Reader {
     }
 
     /// Returns the [`QueryOptions::tables`] of an earlier query, which all later queries must have too.
-    pub(super) fn restriction(&self) -> Option<&[String]> {
+    pub(super) fn restriction(&self) -> Option<&TableGrants> {
         self.authorizer.restriction()
     }
 

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
+use common::grants::TableGrants;
 use protocol::fault;
 
 use crate::write::engine::authorizer_state::{Finality, WriterMode};
@@ -62,6 +63,13 @@ impl EntryScope {
         }
     }
 
+    /// Makes the entry fail with [`Error::TableAccessDenied`](crate::Error::TableAccessDenied) if `grants` do not allow
+    /// one of its statements. The entry must be [`Finality::Tentative`].
+    pub fn restrict_to(&self, grants: &TableGrants) {
+        assert_eq!(self.context.authorizer.mode().finality(), Finality::Tentative);
+        *self.context.grants.lock() = Some(Arc::new(grants.clone()));
+    }
+
     /// Ends the entry, and returns the hash of the rows that it has changed since the last rollback. Returns `None` if
     /// they were not hashed.
     pub fn finish(self) -> Option<u64> {
@@ -73,6 +81,7 @@ impl Drop for EntryScope {
     fn drop(&mut self) {
         let context = &self.context;
         context.callbacks.row_hash.lock().finish();
+        *context.grants.lock() = None;
         context.authorizer.set_mode(WriterMode::Request(Finality::Committed));
         context.memory_bytes_max.store(self.default_memory_bytes_max, Relaxed);
     }

@@ -15,6 +15,7 @@ mod counters;
 pub(crate) mod determinism;
 pub(crate) mod effect_hash;
 mod execution;
+mod grants;
 pub(crate) mod options;
 pub(crate) mod outcome;
 pub(crate) mod results;

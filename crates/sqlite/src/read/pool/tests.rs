@@ -430,7 +430,7 @@ fn restricted_reader_is_reused_only_for_the_same_tables() {
         (Some("t"), false),
     ] {
         let options = QueryOptions {
-            tables: table.map(|table| Arc::from([table.to_owned()])),
+            tables: table.map(|table| Arc::new(common::grants::TableGrants::for_reading([table]))),
             ..QueryOptions::default()
         };
         let mut reader = readers

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8};
 
+use common::grants::TableGrants;
 use parking_lot::Mutex;
 use sql_syntax::Setting;
 
@@ -43,6 +44,8 @@ pub(crate) struct WriterContext {
     settings: AtomicU8,
     /// The memory that the running write may use, in bytes.
     pub(in crate::write) memory_bytes_max: AtomicI64,
+    /// The tables to which the running write is restricted, if any.
+    pub(in crate::write) grants: Mutex<Option<Arc<TableGrants>>>,
     /// Set when SQLite has reported corruption on this connection.
     pub(crate) has_seen_corruption: AtomicBool,
     pub(crate) interrupt: Interrupt,
@@ -61,6 +64,7 @@ impl WriterContext {
             history: ConnectionHistory::default(),
             settings: AtomicU8::new(settings.0),
             memory_bytes_max: AtomicI64::new(options.limits.entry_memory_max),
+            grants: Mutex::default(),
             has_seen_corruption: AtomicBool::new(false),
             interrupt: Interrupt::default(),
             callbacks: Arc::new(CallbackState::new()),

@@ -8,9 +8,11 @@
 //! second statement of `INSERT …; UPDATE …` fails, an ordinary write also rolls back the INSERT, and an interactive
 //! transaction keeps it.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
+use common::grants::TableGrants;
 use protocol::fault;
 use protocol::request::{SessionCounters, Statement as Text, StatementResult};
 use rusqlite::ffi::SQLITE_AUTH;
@@ -34,12 +36,12 @@ use crate::write::engine::authorizer::{DISALLOWED_PRAGMA_MESSAGE, RESERVED_NAME_
 use crate::write::engine::context::is_reserved_name;
 use crate::write::engine::properties::{ReloadPoint, StatementFlags, StatementProperties};
 use crate::write::statement::counters::ChangeCounters;
-use crate::write::statement::determinism;
 use crate::write::statement::execution::StatementExecution;
 use crate::write::statement::options::RunOptions;
 use crate::write::statement::outcome::{ExecutedStatement, StatementFailure, read_only_error};
 use crate::write::statement::results::ReplyBudget;
 use crate::write::statement::session::SessionState;
+use crate::write::statement::{determinism, grants};
 
 /// Manages the savepoints around the statements of a SQL string.
 pub(crate) trait StatementScope {
@@ -68,6 +70,7 @@ pub(crate) struct StatementRunner<'a> {
     session: &'a mut SessionState,
     counters: ChangeCounters<'a>,
     budget: ReplyBudget,
+    grants: Option<Arc<TableGrants>>,
 }
 
 /// What the statements of one SQL string share.
@@ -100,6 +103,7 @@ impl<'a> StatementRunner<'a> {
             counters: ChangeCounters::load(engine, session.counters()),
             session,
             budget: ReplyBudget::new(options.reply_bytes_max),
+            grants: engine.context.grants.lock().clone(),
         }
     }
 
@@ -201,10 +205,14 @@ impl<'a> StatementRunner<'a> {
         input: &mut SqlInput<'_>,
         scope: &mut S,
     ) -> Result<(ExecutedStatement, Option<&'q str>), Error> {
+        if self.grants.is_some() {
+            grants::check_statement_kind(sql)?;
+        }
         let (mut program, flags, tail) = match self.prepare_for_execution(sql)? {
             Ok(prepared) => prepared,
             Err(error) => return Ok((self.fail_to_prepare(error)?, None)),
         };
+        self.check_grants(&mut program, false)?;
         let (is_explain, is_readonly) = match &program {
             Program::Empty => (false, true),
             Program::Sqlite(statement) => (statement.is_explain(), statement.is_readonly()),
@@ -230,6 +238,7 @@ impl<'a> StatementRunner<'a> {
         let disk_budget = self.engine.context.read_disk_budget.as_ref();
         let _disk_scope = disk_budget.filter(|_| info.is_read).map(ReadDiskScope::begin);
         let mut executed = self.run_program(&mut program, info, &sql[..sql.len() - tail.len()], input)?;
+        self.check_grants(&mut program, true)?;
         self.record_sample(&mut program, started_at, &executed);
         // Return the statement to the cache now, because `scope` may roll back next, which can clear that cache.
         drop(program);
@@ -244,6 +253,14 @@ impl<'a> StatementRunner<'a> {
         self.count_as_failed();
         self.classify_failure(&mut executed)?;
         Ok((executed, None))
+    }
+
+    /// See [`grants::check_tables`].
+    fn check_grants(&self, program: &mut Program<'_, '_>, has_run: bool) -> Result<(), Error> {
+        match (&self.grants, program) {
+            (Some(grants), Program::Sqlite(statement)) => grants::check_tables(grants, statement, has_run),
+            _ => Ok(()),
+        }
     }
 
     /// Like [`prepare_program`], but first reloads the schema if the statement could otherwise depend on earlier ones.

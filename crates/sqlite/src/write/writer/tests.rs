@@ -34,6 +34,7 @@ mod restrictions;
 mod row_hashes;
 mod schema_updates;
 mod settings;
+mod table_grants;
 mod temp_tables;
 mod time_zone;
 mod wal_floor;

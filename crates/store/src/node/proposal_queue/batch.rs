@@ -615,6 +615,9 @@ fn abort_unless_fatal(error: Error) -> Result<BatchAbort, sqlite::Error> {
             Error::Discarded(DiscardedWrite::Failed(failure.to_string()))
         }
         Error::Sqlite(sqlite::Error::SchemaChangeRejected) => Error::Discarded(DiscardedWrite::ChangesSchema),
+        Error::Sqlite(denied @ sqlite::Error::TableAccessDenied(_)) => {
+            Error::Discarded(DiscardedWrite::Denied(denied.to_string()))
+        }
         Error::Sqlite(missing @ sqlite::Error::MissingExtensions { .. }) => {
             Error::ApplyPaused(format!("{missing}; restart this node with the required extensions"))
         }

@@ -616,7 +616,8 @@ fn restricted_query_can_read_only_listed_tables() {
     let mut reader = fixture.open_reader();
     // Cache the statement on this connection, as another user's query would.
     run_sql(&mut reader, &["SELECT word FROM secret"]);
-    let tables: Vec<String> = ["PET", "sizes", "hints"].map(str::to_owned).into();
+    let mut tables = common::grants::TableGrants::for_reading(["PET", "sizes", "hints"]);
+    tables.add("toy", &[common::grants::TableAction::Insert]);
     let options = QueryOptions {
         tables: Some(tables.into()),
         ..QueryOptions::default()
@@ -640,10 +641,16 @@ fn restricted_query_can_read_only_listed_tables() {
         ("SELECT size FROM hints", "secret"),
         ("EXPLAIN SELECT word FROM secret", "secret"),
         ("SELECT sql FROM sqlite_master", "sqlite_master"),
-        ("SELECT * FROM pragma_table_info('secret')", "pragma_table_info"),
+        ("SELECT * FROM pragma_table_list", "pragma_table_list"),
     ] {
         assert_eq!(query(sql), [format!("! not authorized to read table {table}")], "{sql}");
     }
     assert_eq!(query("PRAGMA table_info(secret)"), ["! disallowed pragma"]);
+    assert_eq!(query("SELECT * FROM toy"), ["! not authorized to read table toy"]);
+    for own in ["PRAGMA table_xinfo(toy)", "SELECT name FROM pragma_table_info('toy')"] {
+        assert!(query(own)[1].contains("name"), "{:?}", query(own));
+    }
+    let other = query("SELECT name FROM pragma_table_info('secret')").concat();
+    assert!(other.contains('!') && !other.contains("word"), "{other}");
     assert_eq!(reader.restriction(), options.tables.as_deref());
 }

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use common::grants::TableGrants;
 use protocol::request::Statement;
 
 use super::reader::{Fixture, run_query};
@@ -95,7 +96,9 @@ fn restricted_options() -> QueryOptions {
     let views = forbidden_tables()
         .chain(["toy"])
         .flat_map(|table| [format!("over_{table}"), format!("joined_{table}")]);
-    let tables: Arc<[String]> = views.chain(["pet", "toy", "json_each"].map(String::from)).collect();
+    let tables = Arc::new(TableGrants::for_reading(
+        views.chain(["pet", "toy", "json_each"].map(String::from)),
+    ));
     QueryOptions {
         tables: Some(tables),
         ..QueryOptions::default()
@@ -186,8 +189,12 @@ fn forbidden_table_cannot_be_read_indirectly() {
     for table in forbidden_tables().chain(["toy"]) {
         let mut options = restricted_options();
         let index_tables = ["", "_data", "_idx", "_docsize", "_config"].map(|suffix| format!("search{suffix}"));
-        let listed = options.tables.iter().flat_map(|tables| tables.iter().cloned());
-        options.tables = Some(listed.chain(index_tables).chain(["content".to_owned()]).collect());
+        let listed = options
+            .tables
+            .iter()
+            .flat_map(|tables| tables.names().map(String::from));
+        options.tables =
+            Some(TableGrants::for_reading(listed.chain(index_tables).chain(["content".to_owned()])).into());
         let setup = format!(
             "DROP TABLE IF EXISTS search; DROP VIEW IF EXISTS content;
              CREATE VIEW content AS SELECT pet.v AS rowid, pet.v FROM pet JOIN {table} USING(v);
@@ -224,7 +231,7 @@ fn explain_and_statistics_reveal_nothing_about_unlisted_tables() {
          ANALYZE";
     fixture.writer.execute_batch(setup).unwrap();
     let options = QueryOptions {
-        tables: Some(["toy", "sqlite_stat4"].map(String::from).into()),
+        tables: Some(TableGrants::for_reading(["toy", "sqlite_stat4"]).into()),
         ..QueryOptions::default()
     };
     let query = |sql: &str| run_query(&mut fixture.open_reader(), &[Statement::new(sql)], &options);
@@ -268,7 +275,7 @@ fn listed_virtual_tables_can_be_searched() {
     fixture.writer.execute_batch(setup).unwrap();
     let query = |sql: &str, tables: &str| {
         let options = QueryOptions {
-            tables: Some(tables.split_whitespace().map(String::from).collect()),
+            tables: Some(TableGrants::for_reading(tables.split_whitespace()).into()),
             ..QueryOptions::default()
         };
         run_query(&mut fixture.open_reader(), &[Statement::new(sql)], &options)
@@ -301,7 +308,7 @@ fn visible_index_query_grants_no_access_to_any_table() {
     fixture.writer.execute_batch(setup).unwrap();
     let options = QueryOptions {
         transaction: true,
-        tables: Some(Arc::from(["pet".to_owned()])),
+        tables: Some(TableGrants::for_reading(["pet"]).into()),
         ..QueryOptions::default()
     };
     let statements = [
