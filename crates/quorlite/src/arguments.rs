@@ -18,7 +18,7 @@ use common::terminal::read_password;
 mod tests;
 
 /// How long to wait for a response, unless the subcommand has an option for it.
-const HTTP_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
+pub const HTTP_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 
 /// The node to connect to if neither an option nor the environment names one.
 const HOST_DEFAULT: &str = "127.0.0.1";
@@ -212,7 +212,7 @@ pub fn leaks_environment_credentials(url: &str, env_var: impl Fn(&str) -> Option
 }
 
 /// Returns the path of the CA certificate for a command line that has none.
-fn ca_cert_from_environment() -> Option<PathBuf> {
+pub fn ca_cert_from_environment() -> Option<PathBuf> {
     env_var("QUORLITE_CA_CERT").map(PathBuf::from)
 }
 
@@ -308,6 +308,22 @@ impl CredentialArguments {
         };
         Ok(Some(Credentials::Password { user, password }))
     }
+}
+
+/// Returns the credentials for one of two clusters. They come from `token_file`, or from variables such as
+/// `QUORLITE_SOURCE_TOKEN` if `prefix` is `QUORLITE_SOURCE_`, so that neither cluster receives the other's.
+pub fn resolve_prefixed_credentials(
+    prefix: &str,
+    token_file: Option<PathBuf>,
+) -> Result<Option<Credentials>, UsageError> {
+    let arguments = CredentialArguments {
+        user: None,
+        password_file: None,
+        token_file,
+    };
+    let add_prefix = |text: &str| text.replace("QUORLITE_", prefix);
+    let resolved = arguments.resolve_with_env_and_prompt(|name| env_var(&add_prefix(name)), prompt_password);
+    resolved.map_err(|message| UsageError(add_prefix(&message)))
 }
 
 fn parse_token(text: &str) -> Result<Credentials, String> {

@@ -499,6 +499,11 @@ impl<'c> StreamedResponse<'c> {
         }
     }
 
+    /// Changes the timeout for each later read of the body. Reading can continue after a timeout.
+    pub fn set_timeout(&mut self, timeout: Duration) {
+        self.timeout = Some(timeout);
+    }
+
     /// Returns the HTTP status.
     pub fn status(&self) -> StatusCode {
         self.response.status()

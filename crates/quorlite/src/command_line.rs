@@ -9,7 +9,7 @@ use common::secrets::hide_secrets;
 use crate::admin::{deploy, node, restart, settings, status, verify};
 use crate::arguments::{UsageError, env_var, is_url, leaks_environment_credentials};
 use crate::shell::{self, ShellArguments};
-use crate::{bench, doctor, migrate, proxy, recovery};
+use crate::{bench, doctor, migrate, proxy, recovery, sync};
 
 #[cfg(test)]
 mod tests;
@@ -47,6 +47,7 @@ pub enum Command {
     RollingRestart(restart::RestartArguments),
     Settings(settings::SettingsArguments),
     Status(status::StatusArguments),
+    Sync(sync::SyncArguments),
     Undo(recovery::UndoArguments),
     Verify(verify::VerifyArguments),
 }
@@ -56,7 +57,7 @@ const COMMAND_GROUPS: [(&str, &[&str]); 5] = [
     ("Check the cluster", &["status", "doctor", "verify"]),
     ("Manage the cluster", &["deploy", "node", "rolling-restart", "settings"]),
     ("Back up and restore", &["backup", "restore", "undo"]),
-    ("Run applications", &["migrate", "proxy", "bench"]),
+    ("Run applications", &["migrate", "proxy", "sync", "bench"]),
     ("Install this tool", &["generate"]),
 ];
 
@@ -113,6 +114,7 @@ pub fn run_subcommand(args: &[String], url: Option<&str>) -> anyhow::Result<Exit
         Some(Command::RollingRestart(arguments)) => restart::run_rolling_restart_command(&arguments),
         Some(Command::Settings(arguments)) => settings::run_settings_command(&arguments),
         Some(Command::Status(arguments)) => status::run_status_command(&arguments),
+        Some(Command::Sync(arguments)) => sync::main(&arguments),
         Some(Command::Undo(arguments)) => recovery::run_undo_command(&arguments),
         Some(Command::Verify(arguments)) => verify::run_verify_command(&arguments),
         None => unreachable!("`run_subcommand` is called only if the first argument is the name of a subcommand"),
@@ -139,6 +141,9 @@ fn convert_url_to_option(
     leading_url: Option<&str>,
     env_var: impl Fn(&str) -> Option<String>,
 ) -> Result<Vec<String>, UsageError> {
+    if leading_url.is_none() && args[0] == "sync" {
+        return Ok(args.to_vec());
+    }
     let options = find_options(args);
     let expects_value = |arg: &str| options.iter().any(|option| takes_next_argument(option, arg));
     let (own_args, literal_args) = args.split_at(args.iter().position(|arg| arg == "--").unwrap_or(args.len()));

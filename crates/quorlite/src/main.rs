@@ -17,6 +17,7 @@ mod report;
 mod results;
 mod rqbench;
 mod shell;
+mod sync;
 mod syntax;
 
 use std::ffi::OsString;

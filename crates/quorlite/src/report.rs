@@ -150,6 +150,12 @@ pub fn prompt_for_confirmation(question: &str) -> anyhow::Result<()> {
     }
 }
 
+/// Prints a line on stderr, in place of any [`StatusLine`]. The command continues even if stderr is closed.
+pub fn print_notice(text: &str) {
+    let clear = if io::stderr().is_terminal() { "\r\x1b[K" } else { "" };
+    let _ = writeln!(io::stderr(), "{clear}{}", replace_control_chars(text));
+}
+
 /// Shows progress on stderr. On a terminal, each message replaces the previous one, and dropping clears the line.
 pub struct StatusLine {
     started: Instant,

@@ -22,6 +22,7 @@ mod proxy_process;
 mod roles;
 mod rqbench;
 mod scripts;
+mod sync;
 mod terminal;
 mod tls;
 mod transactions;

@@ -47,6 +47,7 @@ pages! {
     tutorial "docs/getting-started/tutorial.md"
     change_data_capture "docs/guides/change-data-capture.md"
     client_failover "docs/guides/client-failover.md"
+    devices "docs/guides/devices.md"
     extensions "docs/guides/extensions.md"
     migrating "docs/guides/migrating.md"
     schema_migrations "docs/guides/schema-migrations.md"

@@ -1,0 +1,142 @@
+//! Sends requests to the source or the target, and distinguishes the failures that can pass from those that cannot.
+
+use std::fs::File;
+use std::io::{self, BufReader, Seek as _};
+
+use anyhow::{Context as _, Result, anyhow};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::client::{ApiClient, ClientError, OutgoingRequest, StatusCode, StreamedResponse, Upload};
+
+/// Every read sees all earlier writes, and returns the values as they are stored.
+const QUERY_PATH: &str = "db/query?level=linearizable&stored_values&visible_index";
+
+/// A failure after which the sync starts again. Any other error ends it.
+#[derive(Debug, thiserror::Error)]
+pub enum Retryable {
+    /// A cluster cannot be reached, or cannot serve the request now.
+    #[error("{0}")]
+    Unavailable(String),
+    /// The target has rejected a write because of its size or its duration.
+    #[error("{0}")]
+    TooLarge(String),
+    /// The tables or the position are no longer what the sync has assumed.
+    #[error("{0}")]
+    Outdated(String),
+}
+
+/// The response to a SQL request, whose rows have the type `Rows`.
+#[derive(Deserialize)]
+pub struct SqlResponse<Rows> {
+    #[serde(default = "Vec::new")]
+    pub results: Vec<SqlResult<Rows>>,
+    pub error: Option<String>,
+    pub code: Option<String>,
+    #[serde(default)]
+    pub raft_index: u64,
+}
+
+#[derive(Deserialize)]
+pub struct SqlResult<Rows> {
+    values: Option<Rows>,
+    pub error: Option<String>,
+    #[serde(default)]
+    pub rows_affected: u64,
+}
+
+/// The source or the target.
+pub struct Cluster {
+    role: &'static str,
+    client: ApiClient,
+}
+
+impl Cluster {
+    pub fn new(role: &'static str, client: ApiClient) -> Self {
+        Self { role, client }
+    }
+
+    pub fn fetch(&self, request: &OutgoingRequest<'_>) -> Result<StreamedResponse<'_>> {
+        self.client.fetch(request).map_err(|error| self.classify(error))
+    }
+
+    pub fn fetch_cluster_id(&self) -> Result<String> {
+        let response = self.fetch(&OutgoingRequest::get("version"))?;
+        let id = response.header("x-quorlite-cluster-id").map(str::to_owned);
+        id.ok_or_else(|| self.unavailable("the server is still starting, or is not Quorlite"))
+    }
+
+    /// Returns the rows of a small query, or the statement's error.
+    pub fn query(&self, statement: impl Into<Value>) -> Result<Result<Vec<Vec<Value>>, String>> {
+        let request = OutgoingRequest::post(QUERY_PATH, Upload::json(json!([statement.into()]).to_string()));
+        let mut response: SqlResponse<_> = self.fetch(&request)?.parse().map_err(|error| self.classify(error))?;
+        match (response.error, response.results.pop()) {
+            (None, Some(result)) => Ok(result.error.map_or(Ok(result.values.unwrap_or_default()), Err)),
+            (error, _) => Err(self.unavailable(error.as_deref().unwrap_or("the response has no result"))),
+        }
+    }
+
+    /// Like [`Self::query`], for a statement that must succeed.
+    pub fn require_rows(&self, sql: &str) -> Result<Vec<Vec<Value>>> {
+        self.query(sql)?
+            .map_err(|error| anyhow!("{}: {sql}: {error}", self.role))
+    }
+
+    /// Runs `queries` on one snapshot, and returns a temporary file with the response, and the snapshot's log index. A
+    /// node would not keep the snapshot open for as long as the target may take.
+    pub fn download(&self, queries: &[String]) -> Result<(File, u64)> {
+        let mut response = self.fetch(&OutgoingRequest::post(
+            QUERY_PATH,
+            Upload::json(json!(queries).to_string()),
+        ))?;
+        let mut file = tempfile::tempfile().context("could not create a temporary file in TMPDIR")?;
+        io::copy(&mut response, &mut file).map_err(|error| match error.into() {
+            ClientError::Output(error) => anyhow!("could not store the rows in a temporary file in TMPDIR: {error}"),
+            error => self.classify(error),
+        })?;
+        file.rewind()?;
+        let parsed: SqlResponse<serde::de::IgnoredAny> =
+            serde_json::from_reader(BufReader::new(&file)).map_err(|error| self.unavailable(&error.to_string()))?;
+        if let Some(error) = parsed.error {
+            return Err(self.unavailable(&error));
+        }
+        for (sql, result) in queries.iter().zip(parsed.results) {
+            result
+                .error
+                .map_or(Ok(()), |error| Err(anyhow!("{}: {sql}: {error}", self.role)))?;
+        }
+        file.rewind()?;
+        Ok((file, parsed.raft_index))
+    }
+
+    /// Returns a [`Retryable::Unavailable`], and continues with another node.
+    pub fn unavailable(&self, reason: &str) -> anyhow::Error {
+        self.client.try_next_host(reason);
+        Retryable::Unavailable(format!("{}: {reason}", self.role)).into()
+    }
+
+    pub fn classify(&self, error: ClientError) -> anyhow::Error {
+        let role = self.role;
+        match &error {
+            _ if error.is_too_large() => Retryable::TooLarge(format!("{role}: {error}")).into(),
+            ClientError::Status { status, .. }
+                if status.is_server_error() || *status == StatusCode::TOO_MANY_REQUESTS =>
+            {
+                self.unavailable(&error.to_string())
+            }
+            // The client has already moved on to another node.
+            ClientError::NoHostAvailable
+            | ClientError::Connect(_)
+            | ClientError::ConnectionLost(_)
+            | ClientError::Timeout(_)
+            | ClientError::Json(_) => Retryable::Unavailable(format!("{role}: {error}")).into(),
+            ClientError::Unauthorized(reason) if reason.is_empty() => {
+                anyhow!(
+                    "{role}: unauthorized; check --{role}-token-file or QUORLITE_{}_TOKEN",
+                    role.to_uppercase()
+                )
+            }
+            _ => anyhow::Error::from(error).context(role),
+        }
+    }
+}

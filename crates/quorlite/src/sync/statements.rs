@@ -1,0 +1,285 @@
+//! Converts rows to the statements that store them, unchanged, in the target.
+
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::rc::Rc;
+
+use anyhow::{Result, bail};
+use serde::Deserialize;
+use serde_json::json;
+use serde_json::value::RawValue;
+
+use crate::results::CellValue;
+use crate::sync::tables::{Selection, Table};
+use crate::syntax::{quote_identifier, quote_literal};
+
+/// The most parameters in a statement with several rows. A node caches only short statements.
+const PARAMETERS_MAX: usize = 500;
+
+/// What a node counts for each parameter and for each statement of a write, besides their content.
+const PARAMETER_BYTES: usize = 32;
+const STATEMENT_BYTES: usize = 128;
+
+/// A value in the form in which it reaches the target unchanged.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub enum Operand {
+    /// JSON, which is bound to a parameter.
+    Parameter(String),
+    /// SQL, for a value that a parameter cannot express.
+    Literal(String),
+}
+
+impl From<&CellValue<'_>> for Operand {
+    fn from(value: &CellValue<'_>) -> Self {
+        match value {
+            CellValue::Number(infinity) if infinity.ends_with("e+999") => Self::Literal((*infinity).to_owned()),
+            // A node would bind a BLOB instead.
+            CellValue::Text(text) if matches!(text.trim_start().get(..2), Some("x'" | "X'")) => {
+                Self::Literal(quote_literal(text))
+            }
+            CellValue::Blob(bytes) => Self::Parameter(format!("\"x'{}'\"", hex::encode(bytes))),
+            value => Self::Parameter(value.to_json().into_owned()),
+        }
+    }
+}
+
+impl Operand {
+    fn from_feed(value: &RawValue) -> serde_json::Result<Self> {
+        #[derive(Deserialize)]
+        struct InvalidText {
+            text: Vec<u8>,
+        }
+        if value.get().starts_with('{') {
+            let InvalidText { text } = serde_json::from_str(value.get())?;
+            return Ok(Self::Literal(format!("CAST(x'{}' AS TEXT)", hex::encode(text))));
+        }
+        CellValue::parse(value.get()).map(|value| Self::from(&value))
+    }
+}
+
+/// A row of the source, with the columns that its table had at the time.
+pub struct Row<'r> {
+    values: Vec<(&'r str, Operand)>,
+    pub key: Vec<Operand>,
+}
+
+impl<'r> Row<'r> {
+    pub fn new(table: &Table, values: impl Iterator<Item = (&'r str, Operand)>) -> Result<Self> {
+        let values = Vec::from_iter(values.filter(|(column, _)| !table.is_generated(column)));
+        let mut key = Vec::new();
+        for column in &table.key {
+            match values.iter().find(|(name, _)| name.eq_ignore_ascii_case(column)) {
+                Some((_, value)) if !matches!(value, Operand::Parameter(json) if json == "null") => {
+                    key.push(value.clone())
+                }
+                _ => bail!(
+                    "a row of the source's table {} has no value in the key column {column}",
+                    table.name
+                ),
+            }
+        }
+        Ok(Self { values, key })
+    }
+
+    pub fn from_feed(table: &Table, values: &'r BTreeMap<String, &RawValue>) -> Result<Self> {
+        let parse = |(column, value): (&'r String, &&RawValue)| Ok((column.as_str(), Operand::from_feed(value)?));
+        let values: serde_json::Result<Vec<_>> = values.iter().map(parse).collect();
+        Self::new(table, values?.into_iter())
+    }
+
+    /// Returns a number that identifies the row, and needs less memory than its key.
+    pub fn hash_key(&self, table_index: usize) -> u64 {
+        let mut hasher = DefaultHasher::new();
+        (table_index, &self.key).hash(&mut hasher);
+        hasher.finish()
+    }
+}
+
+/// What to do with a row.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Action {
+    /// Fails if the key exists.
+    Insert,
+    /// Keeps the target's row if the key exists.
+    InsertIfMissing,
+    /// Overwrites the target's row if the key exists.
+    Upsert,
+    /// Overwrites the row that has another key. Fails if that row is missing.
+    Move,
+    Delete,
+}
+
+/// The SQL that surrounds the rows of a statement.
+struct Template {
+    table_index: usize,
+    action: Action,
+    columns: Vec<String>,
+    head: String,
+    tail: String,
+}
+
+/// A row that is ready to be sent.
+pub struct Change {
+    template: Rc<Template>,
+    sql: String,
+    /// The parameters in JSON, each followed by a comma.
+    parameters: String,
+    parameter_count: usize,
+}
+
+impl Change {
+    /// Returns how much the change adds to the size of a write at most, if it follows `previous`.
+    pub fn estimate_bytes(&self, previous: Option<&Self>) -> usize {
+        let row_bytes = self.sql.len() + self.parameters.len() + self.parameter_count * PARAMETER_BYTES;
+        if previous.is_some_and(|previous| previous.shares_statement(self)) {
+            return row_bytes;
+        }
+        row_bytes + self.template.head.len() + self.template.tail.len() + STATEMENT_BYTES
+    }
+
+    fn shares_statement(&self, next: &Self) -> bool {
+        Rc::ptr_eq(&self.template, &next.template) && self.template.action != Action::Move
+    }
+
+    fn push_tuple<'v>(&mut self, values: impl Iterator<Item = &'v Operand>) {
+        for (position, value) in values.enumerate() {
+            self.sql.push(if position == 0 { '(' } else { ',' });
+            match value {
+                Operand::Literal(sql) => self.sql.push_str(sql),
+                Operand::Parameter(json) => {
+                    self.sql.push('?');
+                    self.parameters.extend([json, ","]);
+                    self.parameter_count += 1;
+                }
+            }
+        }
+        self.sql.push(')');
+    }
+}
+
+/// Creates the [`Change`]s for one [`Selection`].
+pub struct ChangeBuilder<'s> {
+    selection: &'s Selection,
+    source_name: Option<Operand>,
+    templates: Vec<Rc<Template>>,
+}
+
+impl<'s> ChangeBuilder<'s> {
+    pub fn new(selection: &'s Selection) -> Self {
+        let name = selection
+            .source_column
+            .as_ref()
+            .map(|(_, name)| CellValue::Text(name.into()));
+        Self {
+            selection,
+            source_name: name.as_ref().map(Operand::from),
+            templates: Vec::new(),
+        }
+    }
+
+    /// `key` selects the target's row for [`Action::Move`] and [`Action::Delete`].
+    pub fn build(&mut self, table_index: usize, action: Action, row: &Row<'_>, key: &[Operand]) -> Change {
+        let mut change = Change {
+            template: self.find_template(table_index, action, row),
+            sql: String::new(),
+            parameters: String::new(),
+            parameter_count: 0,
+        };
+        if action != Action::Delete {
+            change.push_tuple(self.source_name.iter().chain(row.values.iter().map(|(_, value)| value)));
+        }
+        if action == Action::Move {
+            let table = &self.selection.tables[table_index];
+            change.sql += &format!(" WHERE ({}) = ", join_names(self.selection.target_key(table)));
+        }
+        if matches!(action, Action::Move | Action::Delete) {
+            change.push_tuple(self.source_name.iter().chain(key));
+        }
+        change
+    }
+
+    fn find_template(&mut self, table_index: usize, action: Action, row: &Row<'_>) -> Rc<Template> {
+        let columns = || row.values.iter().map(|(column, _)| *column);
+        let is_match = |it: &&Rc<Template>| {
+            it.table_index == table_index && it.action == action && it.columns.iter().eq(columns())
+        };
+        if let Some(template) = self.templates.iter().find(is_match) {
+            return Rc::clone(template);
+        }
+        let table = &self.selection.tables[table_index];
+        let name = quote_identifier(&table.name);
+        let key = join_names(self.selection.target_key(table));
+        let source_column = self.selection.source_column.iter().map(|(column, _)| column.as_str());
+        let all = join_names(source_column.chain(columns()));
+        let insert = format!("INSERT INTO {name}({all}) VALUES");
+        let (head, tail) = match action {
+            Action::Insert => (insert, String::new()),
+            Action::InsertIfMissing => (insert, format!(" ON CONFLICT({key}) DO NOTHING")),
+            Action::Upsert => {
+                // Assigning the key would make SQLite rewrite the row's index entries, and check its foreign keys.
+                let mut assigned =
+                    Vec::from_iter(columns().filter(|column| !table.key.iter().any(|key| key == column)));
+                assigned.extend(columns().take(usize::from(assigned.is_empty())));
+                let assign = |column| format!("{0} = excluded.{0}", quote_identifier(column));
+                let assignments = Vec::from_iter(assigned.into_iter().map(assign)).join(", ");
+                (insert, format!(" ON CONFLICT({key}) DO UPDATE SET {assignments}"))
+            }
+            Action::Move => (format!("UPDATE {name} SET ({all}) = "), String::new()),
+            // Without the SELECT, SQLite would scan the table for a key with several columns.
+            Action::Delete => (
+                format!("DELETE FROM {name} WHERE ({key}) IN (SELECT * FROM (VALUES"),
+                "))".to_owned(),
+            ),
+        };
+        let template = Rc::new(Template {
+            table_index,
+            action,
+            columns: columns().map(str::to_owned).collect(),
+            head,
+            tail,
+        });
+        self.templates.push(Rc::clone(&template));
+        template
+    }
+}
+
+/// A statement of a request.
+pub struct Statement {
+    pub json: String,
+    /// The index of the table and the number of rows, if the statement may keep rows that the target already has.
+    pub optional_rows: Option<(usize, u64)>,
+}
+
+/// Combines consecutive changes of the same kind into statements.
+pub fn combine(changes: &[Change]) -> impl Iterator<Item = Statement> {
+    let runs = changes.chunk_by(Change::shares_statement);
+    let chunks = runs.flat_map(|run| run.chunks((PARAMETERS_MAX / run[0].parameter_count.max(1)).max(1)));
+    chunks.map(|rows| {
+        let Template {
+            table_index,
+            action,
+            head,
+            tail,
+            ..
+        } = &*rows[0].template;
+        let tuples = Vec::from_iter(rows.iter().map(|row| row.sql.as_str())).join(",");
+        let parameters = String::from_iter(rows.iter().map(|row| row.parameters.as_str()));
+        // A trigger or a constraint of the target could otherwise ignore a row.
+        let condition = match action {
+            Action::Insert | Action::Upsert | Action::Move => format!(r#","rows":{}"#, rows.len()),
+            Action::InsertIfMissing | Action::Delete => String::new(),
+        };
+        let sql = json!(format!("{head}{tuples}{tail}"));
+        Statement {
+            json: format!(
+                r#"{{"sql":{sql},"params":[{}]{condition}}}"#,
+                parameters.trim_end_matches(',')
+            ),
+            optional_rows: (*action == Action::InsertIfMissing).then_some((*table_index, rows.len() as u64)),
+        }
+    })
+}
+
+pub fn join_names<'n>(names: impl Iterator<Item = &'n str>) -> String {
+    Vec::from_iter(names.map(quote_identifier)).join(", ")
+}

@@ -1,0 +1,276 @@
+//! Selects the source's tables, and makes sure that the target can hold their rows exactly.
+
+use anyhow::{Result, anyhow, bail, ensure};
+use serde_json::{Value, json};
+
+use crate::client::{OutgoingRequest, Upload};
+use crate::report::print_notice;
+use crate::sync::arguments::SyncArguments;
+use crate::sync::cluster::{Cluster, SqlResponse};
+use crate::syntax::{quote_identifier, quote_literal};
+
+/// The target's table of positions. See [`crate::sync::target`] for its columns.
+pub const POSITION_TABLE: &str = "quorlite_sync";
+const CREATE_POSITION_TABLE: &str = "CREATE TABLE IF NOT EXISTS quorlite_sync(source, table_name, position, \
+     needs_copy, applied_changes, row_count, write_id, updated_at, PRIMARY KEY(source, table_name))";
+
+/// What to sync.
+pub struct Selection {
+    pub tables: Vec<Table>,
+    /// Without `--tables`, the source's other tables, e.g. those that store a full-text index.
+    pub ignored: Option<Vec<String>>,
+    /// The column that identifies the source in the target's tables, and its value.
+    pub source_column: Option<(String, String)>,
+    pub keeps_deleted_rows: bool,
+}
+
+/// A table of the source.
+pub struct Table {
+    pub name: String,
+    /// The columns of the primary key.
+    pub key: Vec<String>,
+    columns: Vec<Column>,
+}
+
+struct Column {
+    name: String,
+    declared_type: String,
+    is_generated: bool,
+}
+
+impl Table {
+    /// Returns `None` if the table does not exist.
+    fn load(cluster: &Cluster, name: &str) -> Result<Option<Self>> {
+        let sql = r#"SELECT name, type, hidden, pk FROM pragma_table_xinfo(NAME) ORDER BY cid"#;
+        let rows = cluster.query(sql.replace("NAME", &quote_literal(name)))?;
+        let rows =
+            rows.map_err(|error| anyhow!("could not look up the table {name}: {error}; check the user's grants"))?;
+        let mut key = Vec::from_iter(rows.iter().filter(|row| row[3] != 0));
+        key.sort_by_key(|row| row[3].as_u64());
+        let to_column = |row: &Vec<Value>| Column {
+            name: to_text(&row[0]),
+            // Outside a STRICT table, ANY would convert text to numbers.
+            declared_type: Some(to_text(&row[1]))
+                .filter(|it| !it.eq_ignore_ascii_case("any"))
+                .unwrap_or_default(),
+            is_generated: row[2] != 0,
+        };
+        Ok((!rows.is_empty()).then(|| Self {
+            name: name.to_owned(),
+            key: key.into_iter().map(|row| to_text(&row[0])).collect(),
+            columns: rows.iter().map(to_column).collect(),
+        }))
+    }
+
+    pub fn is_generated(&self, column: &str) -> bool {
+        self.find_column(column).is_some_and(|column| column.is_generated)
+    }
+
+    fn find_column(&self, name: &str) -> Option<&Column> {
+        self.columns
+            .iter()
+            .find(|column| column.name.eq_ignore_ascii_case(name))
+    }
+
+    fn stored_columns(&self) -> impl Iterator<Item = &Column> {
+        self.columns.iter().filter(|column| !column.is_generated)
+    }
+}
+
+impl Selection {
+    /// Returns the index of the table `name`, if it is selected.
+    pub fn find_table(&self, name: &str) -> Option<usize> {
+        self.tables
+            .iter()
+            .position(|table| table.name.eq_ignore_ascii_case(name))
+    }
+
+    /// Returns the columns of the primary key that `table` has in the target.
+    pub fn target_key<'a>(&'a self, table: &'a Table) -> impl Iterator<Item = &'a str> {
+        let source = self.source_column.iter().map(|(column, _)| column);
+        source.chain(&table.key).map(String::as_str)
+    }
+
+    /// Returns the statement that creates `table` in the target. The source enforces the other constraints.
+    fn format_definition(&self, table: &Table) -> String {
+        let source = self.source_column.iter().map(|(name, _)| (name, "TEXT"));
+        let columns = table
+            .stored_columns()
+            .map(|column| (&column.name, column.declared_type.as_str()));
+        let format_column = |(name, declared_type): (&String, &str)| match declared_type {
+            "" => quote_identifier(name),
+            _ => format!("{} {}", quote_identifier(name), quote_identifier(declared_type)),
+        };
+        let columns = Vec::from_iter(source.chain(columns).map(format_column)).join(", ");
+        let key = Vec::from_iter(self.target_key(table).map(quote_identifier)).join(", ");
+        format!(
+            "CREATE TABLE IF NOT EXISTS {}({columns}, PRIMARY KEY({key}))",
+            quote_identifier(&table.name)
+        )
+    }
+
+    /// Fails unless `copy`, a table of the target, stores the rows of `table` unchanged.
+    fn check_copy(&self, table: &Table, copy: &Table) -> Result<()> {
+        for Column {
+            name, declared_type, ..
+        } in table.stored_columns()
+        {
+            let Some(other) = copy.find_column(name).filter(|column| !column.is_generated) else {
+                bail!("the column {name} is missing; add it");
+            };
+            ensure!(
+                ["BLOB", find_affinity(declared_type)].contains(&find_affinity(&other.declared_type)),
+                "the column {name} has the type {}, which would convert the source's values",
+                other.declared_type
+            );
+        }
+        let key = Vec::from_iter(self.target_key(table));
+        ensure!(
+            key.len() == copy.key.len() && copy.key.iter().all(|column| sql_syntax::is_one_of(column, &key)),
+            "its primary key must be ({})",
+            key.join(", ")
+        );
+        Ok(())
+    }
+}
+
+/// Looks up the tables that `arguments` select.
+pub fn select(arguments: &SyncArguments, source: &Cluster) -> Result<Selection> {
+    let mut selection = Selection {
+        tables: Vec::new(),
+        ignored: None,
+        source_column: arguments.source_column.clone().zip(arguments.source_name.clone()),
+        keeps_deleted_rows: arguments.no_deletes,
+    };
+    let mut names = Vec::from_iter(arguments.tables.iter().map(|name| name.trim().to_owned()));
+    if names.is_empty() {
+        let rows =
+            source.query("SELECT name, type FROM pragma_table_list WHERE name NOT GLOB 'sqlite_*' ORDER BY 1")?;
+        let ignored = selection.ignored.insert(Vec::new());
+        for row in rows.map_err(|error| anyhow!("could not list the source's tables: {error}; use --tables"))? {
+            let name = to_text(&row[0]);
+            match row[1].as_str() {
+                Some("table") if name != POSITION_TABLE => names.push(name),
+                Some("virtual") => print_notice(&format!("the virtual table {name} is not synced")),
+                _ => ignored.push(name),
+            }
+        }
+        ensure!(!names.is_empty(), "the source has no tables");
+    }
+    for name in names {
+        ensure!(
+            !name.eq_ignore_ascii_case(POSITION_TABLE),
+            "the table {name} cannot be synced"
+        );
+        ensure!(
+            selection.find_table(&name).is_none(),
+            "the table {name} is listed twice"
+        );
+        let Some(table) = Table::load(source, &name)? else {
+            bail!("the source has no table {name}");
+        };
+        let plan = source.require_rows(&format!(
+            "EXPLAIN QUERY PLAN SELECT * FROM {} AS t",
+            quote_identifier(&name)
+        ))?;
+        ensure!(
+            !table.key.is_empty() && !plan.iter().any(|step| to_text(&step[3]).starts_with("SCAN t VIRTUAL")),
+            "{name} is not an ordinary table with a primary key; add a key, or select other tables with --tables"
+        );
+        if let Some(column) = arguments
+            .source_column
+            .as_ref()
+            .filter(|column| table.find_column(column).is_some())
+        {
+            bail!("the table {name} already has a column {column}; choose another --source-column");
+        }
+        selection.tables.push(table);
+    }
+    Ok(selection)
+}
+
+/// Creates the tables that are missing in the target, and checks the others.
+pub fn prepare_target(selection: &Selection, target: &Cluster) -> Result<()> {
+    let mut missing = Vec::new();
+    let mut position_resets = Vec::new();
+    for table in &selection.tables {
+        match Table::load(target, &table.name)? {
+            Some(copy) => selection
+                .check_copy(table, &copy)
+                .map_err(|error| anyhow!("the target's table {} does not match the source's: {error}", table.name))?,
+            None => {
+                missing.push(selection.format_definition(table));
+                // If the table has been dropped, the position of any source would skip its rows.
+                let name = quote_literal(&table.name.to_ascii_lowercase());
+                position_resets.push(format!(
+                    "UPDATE quorlite_sync SET needs_copy = 1, row_count = 0, write_id = '' WHERE table_name = {name}"
+                ));
+            }
+        }
+    }
+    check_triggers(selection, target)?;
+    if Table::load(target, POSITION_TABLE)?.is_none() {
+        missing.push(CREATE_POSITION_TABLE.to_owned());
+    }
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let statements = [missing.as_slice(), &position_resets].concat();
+    let request = OutgoingRequest::post("db/execute?transaction", Upload::json(json!(statements).to_string()));
+    let mut response: SqlResponse<Value> = target
+        .fetch(&request)?
+        .parse()
+        .map_err(|error| target.classify(error))?;
+    match (response.error, response.results.pop().and_then(|result| result.error)) {
+        (Some(error), _) if !error.starts_with("permission denied") => Err(target.unavailable(&error)),
+        (Some(error), _) | (_, Some(error)) => {
+            bail!(
+                "could not create the target's tables: {error}; have an administrator run: {};",
+                missing.join("; ")
+            )
+        }
+        (None, None) => Ok(()),
+    }
+}
+
+/// Fails if a trigger writes a synced table. The source's triggers have already run, and their rows are synced too.
+fn check_triggers(selection: &Selection, target: &Cluster) -> Result<()> {
+    // A restricted user cannot see the triggers.
+    let triggers = target.query("SELECT name, sql FROM sqlite_schema WHERE type = 'trigger'")?;
+    for row in triggers.unwrap_or_default() {
+        let sql = to_text(&row[1]);
+        let tokens = Vec::from_iter(sql_syntax::tokenize(&sql));
+        for window in tokens.windows(4) {
+            let is_keyword = |at: usize, keywords: &[&str]| sql_syntax::is_one_of(window[at], keywords);
+            let is_written = is_keyword(2, &["INTO", "UPDATE"])
+                || is_keyword(1, &["DELETE"]) && is_keyword(2, &["FROM"])
+                || is_keyword(0, &["UPDATE"]) && is_keyword(1, &["OR"]);
+            let name = sql_syntax::unescape_name(window[3]);
+            if is_written && selection.find_table(&name).is_some() {
+                bail!(
+                    "the target's trigger {} writes the synced table {name}; drop the trigger",
+                    to_text(&row[0])
+                );
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Applies the rules of <https://sqlite.org/datatype3.html#determination_of_column_affinity>. INTEGER and NUMERIC store
+/// values alike.
+fn find_affinity(declared_type: &str) -> &'static str {
+    let upper = declared_type.to_ascii_uppercase();
+    let contains = |parts: &[&str]| parts.iter().any(|part| upper.contains(part));
+    match () {
+        () if contains(&["INT"]) => "NUMERIC",
+        () if contains(&["CHAR", "CLOB", "TEXT"]) => "TEXT",
+        () if contains(&["BLOB"]) || upper.is_empty() => "BLOB",
+        () if contains(&["REAL", "FLOA", "DOUB"]) => "REAL",
+        () => "NUMERIC",
+    }
+}
+
+fn to_text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().to_owned()
+}

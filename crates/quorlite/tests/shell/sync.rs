@@ -1,0 +1,191 @@
+//! Tests `quorlite sync --once` between two nodes. tests/cluster/test_sync.py adds crashes and partitions.
+
+use std::process::Command;
+
+use launcher::Node;
+
+const AS_DEVICE: &str = "--no-deletes --source-column device --source-name d1";
+
+struct Pair {
+    source: Node,
+    target: Node,
+}
+
+impl Pair {
+    fn with_source(sql: &str) -> Self {
+        let (source, target) = (Node::start(), Node::start());
+        source.execute(sql);
+        Self { source, target }
+    }
+
+    /// Returns whether the sync has succeeded, and its messages.
+    fn try_sync(&self, options: &str) -> (bool, String) {
+        let urls = [&self.source, &self.target].map(|node| format!("http://{}", node.http_address()));
+        let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
+        let output = command
+            .args(["sync", "--once"])
+            .args(urls)
+            .args(options.split_whitespace())
+            .output()
+            .unwrap();
+        (
+            output.status.success(),
+            String::from_utf8_lossy(&output.stderr).into_owned(),
+        )
+    }
+
+    #[track_caller]
+    fn sync(&self, options: &str) -> String {
+        let (is_success, messages) = self.try_sync(options);
+        assert!(is_success, "{messages}");
+        messages
+    }
+
+    #[track_caller]
+    fn assert_stops(&self, options: &str, cause: &str) {
+        let (is_success, messages) = self.try_sync(options);
+        assert!(!is_success && messages.contains(cause), "{messages}");
+    }
+
+    #[track_caller]
+    fn assert_same(&self, query: &str) {
+        assert_eq!(self.target.execute(query), self.source.execute(query));
+    }
+
+    fn list_target(&self, expression: &str) -> String {
+        let output = self.target.execute(&format!(
+            "SELECT group_concat({expression}, ' ' ORDER BY id) AS x FROM t"
+        ));
+        output.trim_start_matches("x\n").trim_end().trim_matches('"').to_owned()
+    }
+}
+
+#[test]
+fn values_stay_exact_in_a_copy_and_in_the_feed() {
+    const INSERT: &str = "INSERT INTO t(v) VALUES (NULL), (3.0), (-0.0), (1e300), (5e-324), (0.1 + 0.2), (9e999), (-9e999), \
+         (9223372036854775807), (-9223372036854775808), (x''), (x'41'), (''), ('x''41' || char(39)), (' X''41'' '), ('12'), \
+         (char(233, 0, 13, 128512)), ('2030-01-01 00:00:00')";
+    const QUERY: &str =
+        "SELECT id, typeof(v), hex(v), iif(typeof(v) = 'real', printf('%!.20g %f', v, atan2(v, -1)), 0) FROM t";
+    let pair = Pair::with_source(&format!(
+        "CREATE TABLE t(id INTEGER PRIMARY KEY, v ANY, twice INT AS (id * 2), thrice INT AS (id * 3) STORED) STRICT; {INSERT}"
+    ));
+    assert!(pair.sync("").contains("copied 18 rows of t"));
+    pair.source.execute(&format!("{INSERT}, (CAST(x'61ff' AS TEXT))"));
+    assert!(!pair.sync("").contains("copied"));
+    pair.assert_same(QUERY);
+    assert_eq!(pair.target.execute("SELECT * FROM t WHERE id = 1"), "id,v\n1,\n");
+}
+
+#[test]
+fn mirror_follows_updates_deletes_and_schema_changes() {
+    let pair = Pair::with_source(
+        r#"CREATE TABLE "order by"(shop, "a""b" TEXT, v, PRIMARY KEY("a""b", shop)) WITHOUT ROWID;
+           CREATE VIRTUAL TABLE search USING fts5(body);
+           INSERT INTO "order by" VALUES(1, 'a', 1), (1, 'b', 2), (2, 'a', 3), (2, 'b', 4)"#,
+    );
+    assert!(pair.sync("").contains("the virtual table search is not synced"));
+    for change in [
+        r#"UPDATE "order by" SET v = v + 1; INSERT INTO search VALUES('ignored')"#,
+        r#"UPDATE "order by" SET shop = shop + 2 WHERE v > 3"#,
+        r#"REPLACE INTO "order by" VALUES(1, 'a', 9); DELETE FROM "order by" WHERE v = 3"#,
+        r#"CREATE TABLE new AS SELECT * FROM "order by" WHERE v > 4; DROP TABLE "order by";
+           CREATE TABLE "order by"(shop, "a""b" TEXT, v, PRIMARY KEY("a""b", shop));
+           INSERT INTO "order by" SELECT shop, "a""b", -v FROM new; DROP TABLE new"#,
+    ] {
+        pair.source.execute(change);
+        pair.sync("");
+        pair.assert_same(r#"SELECT * FROM "order by" ORDER BY 1, 2"#);
+    }
+    pair.source
+        .execute("CREATE TABLE t(id INTEGER PRIMARY KEY); INSERT INTO t VALUES(7)");
+    pair.sync("");
+    pair.target.execute("DROP TABLE t");
+    pair.sync("");
+    pair.assert_same("SELECT * FROM t");
+
+    pair.source.execute("ALTER TABLE t ADD size DEFAULT 5");
+    pair.assert_stops("", "the column size is missing");
+    pair.target.execute("ALTER TABLE t ADD size");
+    pair.sync("");
+    pair.assert_same("SELECT * FROM t");
+}
+
+#[test]
+fn copy_never_changes_rows_that_may_be_from_another_source() {
+    let pair = Pair::with_source("CREATE TABLE t(id INTEGER PRIMARY KEY, v); INSERT INTO t VALUES(1, 'a'), (2, 'b')");
+    pair.sync("");
+    pair.target.execute("INSERT INTO t VALUES(3, 'other')");
+    pair.source.execute("ALTER TABLE t RENAME TO u; DELETE FROM u WHERE id = 1; INSERT INTO u VALUES(3, 'c'), (4, 'd'); ALTER TABLE u RENAME TO t");
+    let messages = pair.sync("--tables t");
+    assert!(
+        messages.contains("may remain") && messages.contains("kept 2 rows"),
+        "{messages}"
+    );
+    assert_eq!(pair.list_target("v"), "a b other d");
+}
+
+#[test]
+fn reused_id_stops_the_sync_unless_one_write_replaces_the_row() {
+    let pair = Pair::with_source("CREATE TABLE t(id INTEGER PRIMARY KEY, v); INSERT INTO t(v) VALUES('a')");
+    pair.sync(AS_DEVICE);
+    pair.source
+        .execute("REPLACE INTO t VALUES(1, 'b'); INSERT INTO t(v) VALUES('c')");
+    pair.source.execute("DELETE FROM t");
+    pair.sync(AS_DEVICE);
+    assert_eq!(pair.list_target("device || id || v"), "d11b d12c");
+
+    pair.source.execute("INSERT INTO t(v) VALUES('reused')");
+    pair.assert_stops(AS_DEVICE, "reuses IDs");
+    pair.target.execute("UPDATE t SET id = -id");
+    pair.sync(AS_DEVICE);
+    assert_eq!(pair.list_target("v"), "c b reused");
+}
+
+#[test]
+fn copy_includes_the_deleted_rows_that_the_feed_still_has() {
+    let pair = Pair::with_source("CREATE TABLE t(id INTEGER PRIMARY KEY, v); INSERT INTO t VALUES(1, 'a')");
+    pair.sync(AS_DEVICE);
+    pair.source.execute("INSERT INTO t VALUES(2, 'b'); ALTER TABLE t ADD w");
+    pair.source
+        .execute("INSERT INTO t VALUES(3, 'c', 0), (4, 'd', 0); UPDATE t SET v = 'A' WHERE id = 1");
+    pair.source.execute("DELETE FROM t WHERE id < 4");
+    pair.target.execute("ALTER TABLE t ADD w");
+    pair.sync(AS_DEVICE);
+    assert_eq!(pair.list_target("v"), "A b c d");
+}
+
+#[test]
+fn tables_that_cannot_be_synced_exactly_are_rejected() {
+    let pair = Pair::with_source(
+        "CREATE TABLE t(id INTEGER PRIMARY KEY, v TEXT); CREATE TABLE keyless(v); CREATE VIEW shown AS SELECT * FROM t;
+         CREATE TABLE nullable(id TEXT PRIMARY KEY); INSERT INTO nullable VALUES(NULL);
+         CREATE TABLE invalid(id PRIMARY KEY); INSERT INTO invalid VALUES(CAST(x'ff' AS TEXT)); INSERT INTO t VALUES(1, '01')",
+    );
+    for (options, cause) in [
+        ("", "keyless is not an ordinary table with a primary key"),
+        ("--tables shown", "shown is not an ordinary table"),
+        ("--tables absent", "the source has no table absent"),
+        ("--tables nullable", "no value in the key column id"),
+        ("--tables invalid", "UTF-8"),
+        ("--tables t --source-column v --source-name a", "already has a column v"),
+    ] {
+        pair.assert_stops(options, cause);
+    }
+    for (definition, cause) in [
+        ("(id INTEGER PRIMARY KEY, v INT)", "would convert"),
+        ("(id, v, PRIMARY KEY(id, v))", "its primary key must be (id)"),
+        (
+            "(id PRIMARY KEY, v); CREATE TRIGGER a AFTER INSERT ON t BEGIN UPDATE OR FAIL [T] SET v = 0; END",
+            "trigger a writes",
+        ),
+        (
+            "(id PRIMARY KEY, v); CREATE TRIGGER a BEFORE INSERT ON t BEGIN SELECT RAISE(IGNORE); END",
+            "ignored a row",
+        ),
+    ] {
+        pair.target
+            .execute(&format!("DROP TABLE IF EXISTS t; CREATE TABLE t{definition}"));
+        pair.assert_stops("--tables t", cause);
+    }
+}
