@@ -82,6 +82,22 @@ pub fn describe_command_line() -> clap::Command {
         ))
 }
 
+/// Moves the options that precede a subcommand behind its arguments, e.g. turns `-H db1 undo 7` into `undo 7 -H db1`.
+/// Returns `None` if `args` have no subcommand.
+pub fn move_subcommand_to_front(args: &[String]) -> Option<Vec<String>> {
+    let shell = ShellArguments::command();
+    let mut position = 0;
+    while args.get(position)?.starts_with('-') {
+        let has_value = shell
+            .get_arguments()
+            .any(|option| takes_next_argument(option, &args[position]));
+        position += 1 + usize::from(has_value);
+    }
+    let (options, rest) = args.split_at(position);
+    let (own_args, literal_args) = rest.split_at(rest.iter().position(|arg| arg == "--").unwrap_or(rest.len()));
+    Command::has_subcommand(&rest[0]).then(|| [own_args, options, literal_args].concat())
+}
+
 /// Runs a subcommand. `args` must start with its name. `url` is the node's URL if it preceded that name.
 pub fn run_subcommand(args: &[String], url: Option<&str>) -> anyhow::Result<ExitCode> {
     reject_single_dash(args)?;

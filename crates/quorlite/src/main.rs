@@ -29,7 +29,7 @@ use clap::{CommandFactory as _, Subcommand as _};
 use common::secrets::hide_secrets;
 
 use crate::arguments::{UsageError, is_url};
-use crate::command_line::{Command, describe_command_line, run_subcommand};
+use crate::command_line::{Command, describe_command_line, move_subcommand_to_front, run_subcommand};
 use crate::shell::{ProgramName, ShellArguments};
 
 fn main() -> ExitCode {
@@ -52,6 +52,7 @@ fn main() -> ExitCode {
         (_, [url, command, ..]) if is_url(url) && Command::has_subcommand(command) => {
             run_subcommand(&args[1..], Some(url))
         }
+        _ if let Some(reordered) = move_subcommand_to_front(&args) => run_subcommand(&reordered, None),
         _ => return shell::main(ProgramName::Quorlite, describe_command_line(), &args),
     };
     result.unwrap_or_else(|error| {

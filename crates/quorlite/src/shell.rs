@@ -107,8 +107,7 @@ impl ShellArguments {
                 // A second URL is not quoted, because it may contain a password.
                 let shown = if is_url { "URL" } else { &format!("{argument:?}") };
                 return Err(UsageError(format!(
-                    "unexpected argument {shown}; use -e to run a statement or dot command, or -H to set the host; a \
-                     subcommand must come before all options"
+                    "unexpected argument {shown}; use -e to run a statement or dot command, or -H to set the host"
                 )));
             }
             self.connection.set_url(argument)?;

@@ -87,3 +87,17 @@ fn help_states_the_rule_and_lists_each_subcommand_once() {
         assert_eq!(help.matches(&format!("\n  {name} ")).count(), 1, "{name}: {help}");
     }
 }
+
+#[test]
+fn options_can_precede_a_subcommand() {
+    for (line, expected) in [
+        ("-H db1 undo 7 --yes", Some("undo 7 --yes -H db1")),
+        ("-i --port=1 backup search -- x", Some("backup search -i --port=1 -- x")),
+        ("-u status -e undo", None),
+        ("-H db1 other", None),
+    ] {
+        let args: Vec<String> = line.split(' ').map(str::to_owned).collect();
+        let reordered = move_subcommand_to_front(&args).map(|args| args.join(" "));
+        assert_eq!(reordered.as_deref(), expected, "{line}");
+    }
+}

@@ -230,7 +230,7 @@ fn subcommands_reject_invalid_command_lines() {
         ("settings set changes=maybe", "followed by =on or =off"),
         ("migrate status", "expected one directory"),
         ("migrate -dry-run d", "did you mean --dry-run?"),
-        ("-p 1 migrate d", "unexpected argument \"migrate\""),
+        ("-p 1 migrate status", "expected one directory"),
     ] {
         let output = run_quorlite(line);
         let text = String::from_utf8_lossy(&output.stderr).into_owned();
