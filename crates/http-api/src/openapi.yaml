@@ -867,6 +867,7 @@ paths:
       summary: Make all applied entries durable and compact the Raft log
       operationId: snapshot
       parameters:
+        - $ref: "#/components/parameters/addressed_node"
         - name: trailing_logs
           in: query
           schema: { type: integer, format: int64 }
@@ -876,6 +877,7 @@ paths:
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
+        "409": { $ref: "#/components/responses/Text" }
         "500": { $ref: "#/components/responses/Text" }
   /reap:
     post:
@@ -1287,6 +1289,7 @@ paths:
                         total_time: { type: number }
                         mean_time: { type: number }
                         max_time: { type: number }
+                        max_time_at: { type: string, format: date-time, nullable: true, description: When the slowest execution ended. }
                         rows: { type: integer, description: The number of rows that were returned or changed. }
                         errors: { type: integer }
                         full_scans: { type: integer, description: The number of executions that scanned a table or an index. }
@@ -1394,6 +1397,37 @@ paths:
         "401": { $ref: "#/components/responses/Unauthorized" }
         "405": { $ref: "#/components/responses/NotAllowed" }
         "503": { $ref: "#/components/responses/Text" }
+  /quorlite/reads:
+    get:
+      tags: [diagnostics]
+      summary: Show the history of the reading store.reads of all members
+      operationId: reads
+      parameters:
+        - $ref: "#/components/parameters/activity_node"
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/pretty"
+      responses:
+        "200":
+          description: The samples of each member, oldest first.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [reads, nodes]
+                properties:
+                  reads:
+                    type: object
+                    additionalProperties:
+                      type: array
+                      items:
+                        description: The Unix time in milliseconds, and the number of reads since the node started.
+                        type: array
+                        items: { type: integer }
+                  nodes: { $ref: "#/components/schemas/QueriedMembers" }
+        "400": { $ref: "#/components/responses/BadRequest" }
+        "401": { $ref: "#/components/responses/Unauthorized" }
+        "405": { $ref: "#/components/responses/NotAllowed" }
+        "503": { $ref: "#/components/responses/Text" }
   /quorlite/resync:
     post:
       tags: [cluster]
@@ -1404,6 +1438,8 @@ paths:
         other voters cannot keep up with the writes. Even if this node is intact, the backups that it has taken as the
         leader become suspect, so restoring from them needs `force`, and an undo cannot use them.
       operationId: resync
+      parameters:
+        - $ref: "#/components/parameters/addressed_node"
       responses:
         "200":
           description: The resync has started. The node is quarantined until it completes.
@@ -1760,6 +1796,7 @@ components:
     freshness: { name: freshness, in: query, schema: { $ref: "#/components/schemas/Duration" } }
     freshness_strict: { name: freshness_strict, in: query, allowEmptyValue: true, description: "With freshness, also reject the read if the node's data is older than that. Enabled when present.", schema: { type: boolean } }
     timeout: { name: timeout, in: query, schema: { $ref: "#/components/schemas/Duration" } }
+    addressed_node: { name: node, in: query, description: The ID of the node that the request is meant for. Any other node responds with 409., schema: { type: string } }
     activity_node: { name: node, in: query, description: Query only the member with this node ID., schema: { type: string } }
     activity_limit: { name: limit, in: query, description: The maximum number of items., schema: { type: integer, default: 100, minimum: 0, maximum: 4294967295 } }
     db_timeout: { name: db_timeout, in: query, schema: { $ref: "#/components/schemas/Duration" } }

@@ -23,7 +23,7 @@ use http_guard::connection::{BusyGuard, ConnectionState, Rejection};
 use http_guard::limiter::{ConnectionLimiter, ConnectionSlot};
 use http_guard::stream::{MonitoredStream, configure_http1, flush_before_error};
 use hyper::body::{Body, Frame, Incoming, SizeHint};
-use hyper::header::{self, AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, ORIGIN};
+use hyper::header::{self, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, ORIGIN};
 use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
@@ -32,6 +32,7 @@ use net::tls::Acceptor;
 use net::{BoundPort, BoxFuture};
 use parking_lot::Mutex;
 use service::Ingress;
+use service::activity::ReadCount;
 use service::{TruncatedBody, VERSION};
 use store::member::Leadership;
 use telemetry::history::History;
@@ -195,8 +196,15 @@ impl ApiState {
     /// Creates the API state in [`crate::Phase::OpeningStore`].
     pub fn new(options: ApiOptions, ingress: Ingress) -> Self {
         let metrics = &ingress.metrics;
+        let history = Arc::new(History::new(metrics.clone()));
+        let shared_history = Arc::clone(&history);
+        let list_read_counts = move || {
+            let values = shared_history.list_values("store.reads").into_iter();
+            values.map(|(time_us, total)| ReadCount { time_us, total }).collect()
+        };
+        ingress.read_history.get_or_init(|| Box::new(list_read_counts));
         Self {
-            history: Arc::new(History::new(metrics.clone())),
+            history,
             otlp: Default::default(),
             route_metrics: RouteMetrics::register(metrics, route::list_paths()),
             sql_metrics: SqlMetrics::register(metrics),
@@ -363,16 +371,14 @@ fn handle_request(
         }
     };
     let connection_state = Arc::clone(connection_state);
-    // The console shows its own login prompt when the user does not have a permission, so omit the `WWW-Authenticate`
-    // challenge, which would open the browser's login dialog. Requests without credentials still need the challenge,
-    // because a browser sends its saved credentials only after it has been challenged. An expired ticket (a temporary
-    // credential from `/db/ticket`, sent in the query string) must not open the dialog either.
+    // The console has its own login form, so omit the `WWW-Authenticate` challenge, which would open the browser's login
+    // dialog. An expired ticket (a temporary credential from `/db/ticket`, sent in the query string) must not open the
+    // dialog either.
     let has_ticket = request
         .uri()
         .query()
         .is_some_and(|query| query.split('&').any(|pair| pair.starts_with("ticket=")));
-    let suppress_challenge = has_ticket
-        || request.headers().contains_key(AUTHORIZATION) && request.headers().contains_key(&cross_site::CONSOLE_HEADER);
+    let suppress_challenge = has_ticket || request.headers().contains_key(&cross_site::CONSOLE_HEADER);
     let is_preflight = allow_origin.is_some() && request.headers().contains_key(header::ACCESS_CONTROL_REQUEST_HEADERS);
     let is_from_driver = request.headers().contains_key(&request::ATTEMPT_HEADER);
     let version = request.version();

@@ -5,10 +5,10 @@
 //! member, and combines the responses. A member that does not respond is named in the result instead of failing it,
 //! because this information matters most during an outage.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use auth::AccessControl;
 use futures_util::{StreamExt, stream};
 use sqlite::statistics::StatementStatistics;
 use store::Node;
@@ -17,11 +17,12 @@ use store::member::Peer;
 
 use crate::caller::{Caller, audit};
 use crate::error::{Error, FailureKind};
+use crate::ingress::Ingress;
 use crate::peers::{PeerError, Peers};
 use crate::problems::{self, Problem, ProblemKind, ReportedProblem};
 use crate::read::Reads;
 
-pub use crate::peers::{ActivityRequest, NodeActivity, QueryKind, QuerySummary};
+pub use crate::peers::{ActivityRequest, NodeActivity, QueryKind, QuerySummary, ReadCount};
 pub use sqlite::statistics::{StatementCounters, StatementSummary, StatisticsSnapshot};
 pub use store::events::ReportedEvent;
 
@@ -56,6 +57,8 @@ pub struct ClusterActivity {
     pub has_canceled_query: bool,
     /// The problems, most urgent first. A member that has not responded is listed as unreachable.
     pub problems: Vec<ReportedProblem>,
+    /// The history of the number of reads, by the name of the member.
+    pub read_counts: BTreeMap<String, Vec<ReadCount>>,
     /// The members that were queried, sorted by name.
     pub members: Vec<MemberResponse>,
 }
@@ -71,6 +74,7 @@ impl ClusterActivity {
             queries: activity.queries.into_iter().map(|it| (name.clone(), it)).collect(),
             query_count: activity.query_count,
             has_canceled_query: activity.has_canceled_query,
+            read_counts: BTreeMap::from([(name.clone(), activity.read_counts)]),
             members: vec![MemberResponse { name, error: None }],
         }
     }
@@ -81,16 +85,16 @@ pub struct ActivityMonitor {
     node: Node,
     peers: Arc<dyn Peers>,
     reads: Arc<Reads>,
-    access: Arc<AccessControl>,
+    ingress: Ingress,
 }
 
 impl ActivityMonitor {
-    pub(crate) fn new(node: Node, peers: Arc<dyn Peers>, reads: Arc<Reads>, access: Arc<AccessControl>) -> Self {
+    pub(crate) fn new(node: Node, peers: Arc<dyn Peers>, reads: Arc<Reads>, ingress: Ingress) -> Self {
         Self {
             node,
             peers,
             reads,
-            access,
+            ingress,
         }
     }
 
@@ -156,6 +160,11 @@ impl ActivityMonitor {
         if request.wants_problems {
             activity.problems = self.node.monitor().list_problems();
         }
+        if request.wants_read_counts
+            && let Some(list_read_counts) = self.ingress.read_history.get()
+        {
+            activity.read_counts = list_read_counts();
+        }
         activity
     }
 
@@ -190,6 +199,7 @@ impl ActivityMonitor {
         let mut problems = Vec::new();
         let mut members = Vec::new();
         let mut queries = Vec::new();
+        let mut read_counts = BTreeMap::new();
         let mut query_count = 0;
         let mut has_canceled_query = false;
         while let Some((name, response)) = responses.next().await {
@@ -212,12 +222,13 @@ impl ActivityMonitor {
             queries.extend(activity.queries.into_iter().map(|query| (name.clone(), query)));
             query_count = activity.query_count.saturating_add(query_count);
             has_canceled_query |= activity.has_canceled_query;
+            read_counts.insert(name.clone(), activity.read_counts);
             members.push(MemberResponse { name, error });
         }
         queries.sort_by_key(|(_, query)| query.rank());
         members.sort_by(|a, b| a.name.cmp(&b.name));
         if request.resets_statistics {
-            audit(&self.access, caller, "reset the statement statistics", &Ok(()));
+            audit(&self.ingress.access, caller, "reset the statement statistics", &Ok(()));
         }
         Ok(ClusterActivity {
             statistics: statistics.snapshot(),
@@ -226,6 +237,7 @@ impl ActivityMonitor {
             query_count,
             has_canceled_query,
             problems: problems::merge(problems),
+            read_counts,
             members,
         })
     }

@@ -4,13 +4,14 @@
 //! authenticate clients, count requests and accept queued writes. The front end and the [`crate::Service`] therefore
 //! share an [`Ingress`], which is created first.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use auth::AccessControl;
 use memory::Quota;
 use metrics::Registry;
 
+use crate::peers::ReadCount;
 use crate::per_user::PerUser;
 use crate::queue::{BatchReceiver, QueueOptions, WriteQueue};
 use crate::read::{QueryLogOptions, ReadLimits};
@@ -32,6 +33,9 @@ pub struct ServiceOptions {
     pub takes_auto_backups: bool,
 }
 
+/// Lists the read counts in the metrics history, which belongs to the front end.
+pub type ReadHistory = Box<dyn Fn() -> Vec<ReadCount> + Send + Sync>;
+
 /// The access control, metrics and write queue of a node. Clones share them.
 #[derive(Clone)]
 pub struct Ingress {
@@ -43,6 +47,8 @@ pub struct Ingress {
     pub metrics: Registry,
     /// The queued writes.
     pub queue: Arc<WriteQueue>,
+    /// Set by the front end, so that other nodes can chart the reads of the whole cluster.
+    pub read_history: Arc<OnceLock<ReadHistory>>,
     pub(crate) request_quotas: Arc<PerUser<Quota>>,
 }
 
@@ -56,6 +62,7 @@ impl Ingress {
             access,
             metrics,
             queue,
+            read_history: Arc::default(),
             request_quotas: Arc::default(),
         };
         (ingress, batches)

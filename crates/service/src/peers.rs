@@ -260,6 +260,9 @@ pub struct ActivityRequest {
     /// Requests that the node cancel the read or write with this ID.
     #[prost(uint64, optional, tag = "6")]
     pub cancels_query: Option<u64>,
+    /// Requests the history of the number of reads.
+    #[prost(bool, tag = "7")]
+    pub wants_read_counts: bool,
 }
 
 /// The parts of one node's activity that an [`ActivityRequest`] has selected.
@@ -283,6 +286,20 @@ pub struct NodeActivity {
     /// Whether the node found and canceled [`ActivityRequest::cancels_query`].
     #[prost(bool, tag = "6")]
     pub has_canceled_query: bool,
+    /// The number of reads at each sample of the metrics history, oldest first.
+    #[prost(message, repeated, tag = "7")]
+    pub read_counts: Vec<ReadCount>,
+}
+
+/// How many reads a node has served between the start of its process and a point in time.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+pub struct ReadCount {
+    /// Microseconds since the Unix epoch.
+    #[prost(int64, tag = "1")]
+    pub time_us: i64,
+    /// The number of reads.
+    #[prost(uint64, tag = "2")]
+    pub total: u64,
 }
 
 /// A read or write that is in progress on a node, and can still be canceled.

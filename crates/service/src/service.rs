@@ -72,7 +72,7 @@ impl Service {
             ),
             executor: SqlExecutor::new(node.clone(), Arc::clone(&reads), Arc::clone(&access)),
             directory: NodeDirectory::new(node.clone(), Arc::clone(&peers), options.api_url.clone()),
-            activity: ActivityMonitor::new(node.clone(), Arc::clone(&peers), Arc::clone(&reads), access),
+            activity: ActivityMonitor::new(node.clone(), Arc::clone(&peers), Arc::clone(&reads), ingress.clone()),
             forwarder: Forwarder::new(node.clone(), peers, KeyGenerator::new(boot_id)),
             queue_keys: KeyGenerator::new(!boot_id),
             backup_requests: BackupRequests::default(),

@@ -118,6 +118,13 @@ impl History {
         self.samples.lock().clone()
     }
 
+    /// Returns the time in microseconds and the value of the reading `full_name` for each sample that has it.
+    pub fn list_values(&self, full_name: &str) -> Vec<(i64, u64)> {
+        let position = READINGS.iter().position(|reading| reading.full_name() == full_name);
+        let select = |sample: &Sample| Some((sample.time_us, (*sample.decode_values().get(position?)?)?));
+        self.list_samples().iter().filter_map(select).collect()
+    }
+
     /// Records a sample every [`SAMPLE_INTERVAL`] from now on, until the returned future is dropped.
     pub async fn sample_periodically(self: Arc<Self>) -> ! {
         let mut ticks = tokio::time::interval_at(tokio::time::Instant::now() + SAMPLE_INTERVAL, SAMPLE_INTERVAL);

@@ -60,8 +60,12 @@ impl Snapshot {
     /// `quorlite_problem{severity="critical"}`. Returns `None` if no component reports that metric.
     pub fn select(&self, selector: &str) -> Option<Vec<f64>> {
         let (name, labels) = parse_series(selector);
-        let family_name = name.strip_suffix("_bucket").unwrap_or(name);
-        let family = self.families.iter().find(|family| family.name == family_name)?;
+        let family_name = match name.rsplit_once('_') {
+            Some((histogram, "bucket" | "sum" | "count")) => histogram,
+            _ => name,
+        };
+        let is_family = |family: &&Family| family.name == name || family.name == family_name;
+        let family = self.families.iter().find(is_family)?;
         let is_match =
             |series: &&Series| series.name == name && labels.iter().all(|label| series.labels.contains(label));
         Some(

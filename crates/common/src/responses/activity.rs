@@ -90,6 +90,8 @@ pub struct StatementStatistics {
     pub mean_time: f64,
     /// The duration of the slowest execution.
     pub max_time: f64,
+    /// When the slowest execution ended, in RFC 3339 format, or `None` if its node runs an earlier release.
+    pub max_time_at: Option<String>,
     /// Number of rows that were returned or changed.
     pub rows: u64,
     /// Number of executions that failed.

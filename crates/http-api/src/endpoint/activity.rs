@@ -1,8 +1,10 @@
 //! Running queries (`/quorlite/queries`), statement statistics (`/quorlite/statements`), recent cluster events
-//! (`/quorlite/events`) and current problems (`/quorlite/problems`). Each can combine the data of all members.
+//! (`/quorlite/events`), current problems (`/quorlite/problems`) and the history of reads (`/quorlite/reads`). Each can
+//! combine the data of all members.
 
 use std::borrow::Cow;
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
 
 use common::responses::activity::{
@@ -11,8 +13,10 @@ use common::responses::activity::{
 };
 use hyper::{Method, StatusCode};
 use serde::Serialize;
+use serde_json::json;
 use service::activity::{
-    ActivityRequest, ClusterActivity, QueryKind, QuerySummary, ReportedEvent, StatementCounters, StatementSummary,
+    ActivityRequest, ClusterActivity, QueryKind, QuerySummary, ReadCount, ReportedEvent, StatementCounters,
+    StatementSummary,
 };
 use service::problems::ReportedProblem;
 use service::{FailureKind, Permission};
@@ -31,6 +35,7 @@ pub const ROUTES: &[ApiRoute] = &[
     json_route("/quorlite/statements", Exactly, &[Method::GET, Method::DELETE], Permission::LeaderOps, Always(|request| Box::pin(handle_statements(request)))),
     json_route("/quorlite/events", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_events(request)))),
     json_route("/quorlite/problems", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_problems(request)))),
+    json_route("/quorlite/reads", Exactly, GET, Permission::Status, Always(|request| Box::pin(handle_reads(request)))),
 ];
 
 /// The number of queries, statements or events in a response, unless the request sets `limit`.
@@ -179,6 +184,22 @@ async fn handle_problems(request: &mut ApiRequest) -> HandlerResult {
     .await
 }
 
+async fn handle_reads(request: &mut ApiRequest) -> HandlerResult {
+    let selection = ActivityRequest {
+        wants_read_counts: true,
+        ..ActivityRequest::default()
+    };
+    respond(request, selection, |activity, _| {
+        let mut reads = BTreeMap::new();
+        for (node, counts) in activity.read_counts {
+            let to_pair = |count: ReadCount| (count.time_us / 1000, count.total);
+            reads.insert(node, Vec::from_iter(counts.into_iter().map(to_pair)));
+        }
+        json!({ "reads": reads })
+    })
+    .await
+}
+
 /// Collects `selection` from the members, and responds with the data that `select_data` returns and the list of members.
 /// The last argument of `select_data` is the `limit` parameter.
 async fn respond<T: Serialize>(
@@ -253,6 +274,7 @@ fn describe_statement(StatementSummary { id, sql, counters }: StatementSummary) 
         total_time: to_seconds(counters.total_ns),
         mean_time: to_seconds(mean_ns(&counters)),
         max_time: to_seconds(counters.max_ns),
+        max_time_at: (counters.max_at_us > 0).then(|| format_time_us(counters.max_at_us)),
         rows: counters.rows,
         errors: counters.errors,
         full_scans: counters.full_scans,

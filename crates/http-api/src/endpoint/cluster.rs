@@ -190,9 +190,24 @@ const VERIFY_NOTICE: &str = "each node hashes and checks its database from this 
 const RESYNC_NOTICE: &str = "this node is quarantined and serves no requests until it has resynced from another node; see store.divergence \
      in /status";
 
+/// Rejects a request whose `node` parameter names another node. A proxy may have switched nodes without the client's
+/// knowledge.
+fn check_addressed_node(request: &ApiRequest) -> Result<(), Box<ApiResponse>> {
+    let own_name = &request.state.options.store.name;
+    match request.params.text("node") {
+        Some(name) if name != own_name.as_str() => {
+            let text =
+                format!("the request is meant for node {name:.255}, but reached {own_name}; send it to that node");
+            Err(ApiResponse::failure(StatusCode::CONFLICT, text).into())
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Takes a Raft snapshot on this node, which makes all applied entries durable in the database and purges older log
 /// entries. Unless the request specifies how many entries to keep, also releases the log's disk space.
 async fn handle_snapshot(request: &mut ApiRequest, service: &Service) -> HandlerResult {
+    check_addressed_node(request)?;
     let node = service.node();
     let trailing = request.params.trailing_logs();
     let snapshot = async {
@@ -258,6 +273,7 @@ pub(super) fn json_response(value: &Value) -> ApiResponse {
 /// Replaces this node's database with a copy of the leader's. An operator uses this when the local data is known to be
 /// corrupt or to have diverged. The request is never forwarded to the leader.
 async fn handle_resync(request: &mut ApiRequest, service: &Service) -> HandlerResult {
+    check_addressed_node(request)?;
     match service.resync(&request.caller).await {
         Ok(()) => Ok(json_response(&json!({ "message": RESYNC_NOTICE }))),
         Err(error) => Err(failure::operation_error(request, "", &error).into()),

@@ -71,6 +71,11 @@ async fn any_node_reports_the_statements_of_the_whole_cluster_once() {
     let seconds = |name: &str| top[0][name].as_f64().unwrap();
     assert!(0.0 < seconds("mean_time") && seconds("mean_time") <= seconds("max_time"));
     assert!(seconds("max_time") < seconds("total_time"));
+    assert!(top[0]["max_time_at"].as_str().is_some_and(|time| time.ends_with('Z')));
+    let history = follower.get("/quorlite/reads").await.json();
+    for name in ["n1", "n2", "n3"] {
+        assert_eq!(history["reads"][name][0][1], 0, "{history}");
+    }
     assert_eq!(list_statements(leader, "node=n3&sort=calls").await[0]["calls"], 3);
     for parameters in ["sort=speed", "limit=-1", "node=n9"] {
         let rejected = leader.get(&format!("/quorlite/statements?{parameters}")).await;

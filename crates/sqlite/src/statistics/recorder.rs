@@ -1,7 +1,7 @@
 //! Keeps the samples of one connection until they are known to be final.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use crate::statistics::normalized::{INVALID_STATEMENT, NormalizedStatement};
 use crate::statistics::table::{StatementCounters, StatementStatistics};
@@ -27,6 +27,7 @@ impl From<Sample> for StatementCounters {
             calls: 1,
             total_ns: elapsed_ns,
             max_ns: elapsed_ns,
+            max_at_us: i64::try_from(UNIX_EPOCH.elapsed().unwrap_or_default().as_micros()).unwrap_or(0),
             rows: sample.rows,
             errors: sample.is_error.into(),
             full_scans: sample.is_full_scan.into(),

@@ -35,13 +35,16 @@ pub struct StatementCounters {
     /// `SQLITE_STMTSTATUS_FULLSCAN_STEP`.
     #[prost(uint64, tag = "6")]
     pub full_scans: u64,
+    /// When the longest execution ended, in microseconds since the Unix epoch, or 0 if that is unknown.
+    #[prost(int64, tag = "7")]
+    pub max_at_us: i64,
 }
 
 impl StatementCounters {
     pub(super) fn add(&mut self, other: &Self) {
         self.calls = self.calls.saturating_add(other.calls);
         self.total_ns = self.total_ns.saturating_add(other.total_ns);
-        self.max_ns = self.max_ns.max(other.max_ns);
+        (self.max_ns, self.max_at_us) = (self.max_ns, self.max_at_us).max((other.max_ns, other.max_at_us));
         self.rows = self.rows.saturating_add(other.rows);
         self.errors = self.errors.saturating_add(other.errors);
         self.full_scans = self.full_scans.saturating_add(other.full_scans);

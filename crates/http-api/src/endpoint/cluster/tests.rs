@@ -181,7 +181,12 @@ async fn single_node_serves_operator_endpoints_but_rejects_resync() {
         "a single node has no peer to resync from: {}",
         rejected.body
     );
-    assert_eq!(server.post("/snapshot", "").await.status, OK);
+    assert_eq!(server.post("/snapshot?node=here", "").await.status, OK);
+    for path in ["/snapshot", "/quorlite/resync"] {
+        let misdirected = server.post(&format!("{path}?node=there"), "").await;
+        assert_eq!(misdirected.status, 409);
+        assert!(misdirected.body.contains("meant for node there"), "{path}");
+    }
     let hash = server.get("/quorlite/hash").await;
     assert!(json(&hash.body)["hash"].is_string(), "{}", hash.body);
     let reaped = server.post("/reap", "").await;
