@@ -1,9 +1,10 @@
 """Tests the web console in a browser, against a three-node cluster and a single node with authentication and HTTPS.
-Also tests EventSource through `quorlite proxy`, against a second three-node cluster with authentication.
+Also tests the console and EventSource through `quorlite proxy`, against a second three-node cluster with authentication.
 
-The console's tests/browser.js drives Debian's Chromium, and controls nodes by printing `kill n1`, `freeze n1` or `start n1`.
+The console's tests/browser.js drives Debian's Chromium, and controls nodes by printing `kill n1`, `freeze n1`, `thaw n1` or
+`start n1`. CONSOLE_BUNDLE=DIR tests the files in DIR instead of those in the server, which then needs no rebuild.
 CONSOLE_TESTS='A|B' runs only the tests with A or B in their names. SCREENSHOT_MINUTES=N also regenerates the images in
-docs/console after N minutes of traffic (the charts show the last 15 minutes).
+docs/console after N minutes of traffic.
 """
 
 import contextlib
@@ -18,7 +19,7 @@ import urllib.request
 
 import pytest
 
-from harness.cluster import ROOT, die_with_parent, free_ports
+from harness.cluster import ROOT, TOKEN, die_with_parent, free_ports
 from harness.pages import find_section_blocks, run_server_block
 from harness.tools import install_debian_packages
 
@@ -106,12 +107,14 @@ def run_browser_tests(cluster, secured, proxied, proxy_url):
     """Runs browser.js to completion, and kills, freezes or starts nodes when it requests that."""
     nodes = {node.name: node for node in cluster.nodes}
     urls = ",".join(f"{name}=http://127.0.0.1:{node.http_port}" for name, node in nodes.items())
+    nodes |= {f"proxied-{node.name}": node for node in proxied.nodes}
     secured_node = secured.nodes[0]
     env = {
         **os.environ,
         "QUORLITE_NODES": urls,
         "QUORLITE_SECURED": f"https://localhost:{secured_node.http_port}",
         "QUORLITE_USER": ":".join(secured_node.user),
+        "QUORLITE_TOKEN": TOKEN,
         "QUORLITE_USERS": str(secured.directory / "users.json"),
         "NODE_EXTRA_CA_CERTS": str(secured_node.ca),
         "QUORLITE_PROXY": proxy_url,
@@ -131,10 +134,13 @@ def run_browser_tests(cluster, secured, proxied, proxy_url):
                 (proxied.leader() if name == "proxied-leader" else nodes[name]).kill()
             elif verb == "freeze":
                 nodes[name].process.send_signal(signal.SIGSTOP)
+            elif verb == "thaw":
+                nodes[name].process.send_signal(signal.SIGCONT)
             elif verb == "start":
-                nodes[name].start().wait_ready()
+                stopped = (node for node in proxied.nodes if not node.is_running())
+                (next(stopped) if name == "proxied-stopped" else nodes[name]).start().wait_ready()
             else:
-                print(line, end="")
+                print(line, end="", flush=True)
                 continue
             browser.stdin.write("done\n")
             browser.stdin.flush()
@@ -143,9 +149,10 @@ def run_browser_tests(cluster, secured, proxied, proxy_url):
         browser.kill()
 
 
+@pytest.mark.quick
 @pytest.mark.api
 @pytest.mark.usefixtures("chromium")
-@pytest.mark.timeout(TIMEOUT_S + 60 * int(os.environ.get("SCREENSHOT_MINUTES") or 0), func_only=True)
+@pytest.mark.timeout(2 * TIMEOUT_S + 60 * int(os.environ.get("SCREENSHOT_MINUTES") or 0), func_only=True)
 def test_in_browser(make_cluster):
     cluster, secured, proxied = make_cluster(), make_cluster(1), make_cluster()
     secured.use_tls_and_users()
@@ -171,7 +178,7 @@ def test_secured_cluster_as_documented(start_production_node, tmp_path, monkeypa
 
     with run_server_block(commands, tmp_path, 4000):
         with pytest.raises(urllib.error.HTTPError, match="401"):
-            urllib.request.urlopen(proxy_url)
+            urllib.request.urlopen(proxy_url.replace("console/", "quorlite/me"))
         log_in(proxy_url)
     with pytest.raises(AssertionError, match="ERR_CERT_AUTHORITY_INVALID"):
         log_in(node_url)

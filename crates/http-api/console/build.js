@@ -6,15 +6,16 @@ import { build } from "esbuild";
 const outDir = process.argv[2] ?? "dist";
 rmSync(outDir, { recursive: true, force: true });
 await build({
-  // The editor and the plot are separate bundles, so that only the Query page has to load them.
+  // The editor, the plot and the workbook are separate bundles, so that only the Query page has to load them.
   entryPoints: {
     "js/theme": "src/theme.ts",
     "js/console": "src/main.tsx",
     "js/editor": "src/query/editor.ts",
     "js/plot": "src/query/plot.ts",
+    "js/workbook": "src/query/workbook.ts",
     "css/console": "src/console.css",
   },
-  external: ["./editor.js", "./plot.js"],
+  external: ["./editor.js", "./plot.js", "./workbook.js"],
   outdir: `${outDir}/static`,
   bundle: true,
   format: "esm",

@@ -38,19 +38,22 @@ export function formatBytes(value: number): string {
  */
 export const formatDestination = (destination: string): string => destination.replace(/^dir:(.*?)\/*, file:/, "$1/");
 
-const twoDigits = (n: number): string => String(n).padStart(2, "0");
+const zoneFormat = new Intl.DateTimeFormat(undefined, { timeZoneName: "short" });
 
-/** Formats a time as `09:41`, and includes the date unless it is today. */
-export function formatTime(epochMs: number): string {
-  const date = new Date(epochMs);
-  const time = `${twoDigits(date.getHours())}:${twoDigits(date.getMinutes())}`;
-  const day = `${date.getFullYear()}-${twoDigits(date.getMonth() + 1)}-${twoDigits(date.getDate())}`;
-  return date.toDateString() === new Date().toDateString() ? time : `${day} ${time}`;
+/** Returns the name of the browser's time zone at a given time: `UTC`, `PDT`, `GMT+2`. */
+export const formatZone = (epochMs: number): string =>
+  zoneFormat.formatToParts(epochMs).find(({ type }) => type === "timeZoneName")?.value ?? "";
+
+/** Formats a time in the browser's time zone as `2027-01-31T09:41:07`. */
+export const toLocalIso = (epochMs: number): string =>
+  new Date(epochMs - new Date(epochMs).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
+
+/** Formats a time as `09:41:07 PDT`, and includes the date unless it is today. */
+export function formatTime(time: number | string): string {
+  const epochMs = new Date(time).getTime();
+  const [day, clock] = toLocalIso(epochMs).split("T");
+  return `${day === toLocalIso(Date.now()).split("T")[0] ? "" : `${day} `}${clock} ${formatZone(epochMs)}`;
 }
-
-/** Like `formatTime`, with seconds: `09:41:07`. */
-export const formatTimestamp = (epochMs: number): string =>
-  `${formatTime(epochMs)}:${twoDigits(new Date(epochMs).getSeconds())}`;
 
 /** `n2`, `n2 and n3`, `n2, n3 and n4` */
 export function formatList(words: string[], conjunction = "and"): string {

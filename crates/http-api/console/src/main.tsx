@@ -1,35 +1,39 @@
 // Application shell: the top bar, hash routing, dialogs and keyboard shortcuts.
 
-import { effect, signal } from "@preact/signals";
+import { computed, effect, signal } from "@preact/signals";
 import { type ComponentChildren, render } from "preact";
 
-import { apiUrl } from "./api/request";
+import { sendRequest } from "./api/request";
 import { EventsPage } from "./activity/events";
 import { StatementsPage } from "./activity/statements";
 import { ClusterName, loadClusterName } from "./cluster/name";
 import { BackupPage, isBackupProblem } from "./backup/page";
-import { ClusterPage, OtherConsoles, currentHealth } from "./cluster/page";
+import { ClusterPage, OtherConsoles, PageLink, currentHealth } from "./cluster/page";
 import { consoleUrl } from "./cluster/nodes";
 import {
   localId,
   isLeader,
   isReplica,
   leader,
-  currentUser,
-  hasPermission,
+  isRemoved,
   isStatusDenied,
   members,
   offlineSince,
   problems,
   status,
-  startPolling,
+  watchCluster,
 } from "./cluster/state";
-
+import { edits } from "./data/edits";
 import { DataPage } from "./data/page";
+import { LoginPage, UserMenu } from "./login/page";
+import { currentUser, hasPermission, loginPrompt } from "./login/user";
 import { QueryPage } from "./query/page";
+import { TransactionBanner } from "./query/transaction-banner";
+import { transaction } from "./query/transaction";
 import { toast } from "./ui/copy";
-import { Confirm } from "./ui/dialog";
+import { Confirm, shownValue, ValueDialog } from "./ui/dialog";
 import { Message } from "./ui/message";
+import { isOperationRunning, Operations } from "./ui/operations";
 import { activeDialog, CommandPalette, ShortcutsDialog } from "./ui/palette";
 import { toggleTheme } from "./ui/theme";
 import { installShortcuts } from "./ui/keys";
@@ -45,24 +49,45 @@ const PAGES = {
 };
 type PageName = keyof typeof PAGES;
 
+const isLoggedIn = computed(() => currentUser.value !== null && !loginPrompt.value);
+
 const route = signal(location.hash.slice(1));
 addEventListener("hashchange", () => (route.value = location.hash.slice(1)));
+
+/** A link that was typed by hand can contain a `%` that is not an escape. */
+function decodeSegment(segment: string): string {
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    return segment;
+  }
+}
 
 function parseRoute(): { name: PageName; rest: string[] } {
   const [name = "", ...rest] = route.value.split("/");
   const home = isStatusDenied.value && hasPermission("query") ? "data" : "cluster";
-  return { name: name in PAGES ? (name as PageName) : home, rest: rest.map(decodeURIComponent) };
+  return { name: Object.hasOwn(PAGES, name) ? (name as PageName) : home, rest: rest.map(decodeSegment) };
+}
+
+async function showLicenses(): Promise<void> {
+  shownValue.value = await (await sendRequest("/licenses")).text();
 }
 
 /** Shows the ID and role of the node that serves this console. Its menu links to the consoles of the other nodes. */
 function NodeBadge() {
-  const problem = offlineSince.value ? "unreachable" : status.value && !leader.value ? "no leader" : "";
+  const problem = offlineSince.value
+    ? "unreachable"
+    : isRemoved.value
+      ? "removed"
+      : status.value && !leader.value
+        ? "no leader"
+        : "";
   const role = problem || (isLeader.value ? "leader" : isReplica.value ? "read replica" : "follower");
   const actions = () => [
     ...members.value
       .filter((member) => member.id !== localId.value && member.api_addr)
       .map((member) => ({ name: `Open ${member.id}'s console`, href: consoleUrl(member, location.hash) })),
-    { name: `Version ${status.value?.build.version.replace(/^v/, "")}`, href: apiUrl("/licenses") },
+    { name: `Version ${status.value?.build.version.replace(/^v/, "")}`, run: showLicenses },
   ];
   if (!localId.value) return null;
   return (
@@ -73,20 +98,6 @@ function NodeBadge() {
     >
       <b>{localId.value}</b> <i>{role}</i>
     </MenuButton>
-  );
-}
-
-function UserBadge() {
-  const { user } = currentUser.value;
-  if (!user) return null;
-  return (
-    <span class="user" title={`Signed in as ${user}`}>
-      <svg viewBox="0 0 16 16" role="img" aria-label="Signed in as">
-        <circle cx="8" cy="5" r="2.8" />
-        <path d="M2.5 14.5a5.5 4.5 0 0 1 11 0" />
-      </svg>
-      <span>{user}</span>
-    </span>
   );
 }
 
@@ -101,7 +112,7 @@ function TopBar({ name }: { name: PageName }) {
         </svg>
         <ClusterName />
       </a>
-      <nav class="pages" aria-label="Pages">
+      <nav class="pages" aria-label="Pages" hidden={!isLoggedIn.value}>
         {Object.keys(PAGES).map((page) => (
           <a href={`#${page}`} aria-current={page === name ? "page" : undefined}>
             {page.replace(/^./, (letter) => letter.toUpperCase())}
@@ -109,8 +120,8 @@ function TopBar({ name }: { name: PageName }) {
         ))}
       </nav>
       <NodeBadge />
-      <UserBadge />
-      <button class="find" onClick={() => (activeDialog.value = "palette")}>
+      {isLoggedIn.value && <UserMenu />}
+      <button class="find" hidden={!isLoggedIn.value} onClick={() => (activeDialog.value = "palette")}>
         Go to… <kbd>Ctrl K</kbd>
       </button>
       <button class="icon" aria-label="Toggle theme" onClick={toggleTheme}>
@@ -126,10 +137,10 @@ function TopBar({ name }: { name: PageName }) {
 /** Shows critical cluster problems, unless the headline of the current page shows them. */
 function OutageBanner({ name }: { name: PageName }) {
   const health = currentHealth(problems.value.filter((problem) => name !== "backup" || !isBackupProblem(problem)));
-  if (name === "cluster" || health.level !== "critical") return null;
+  if ((name === "cluster" && isLoggedIn.value) || health.level !== "critical") return null;
   return (
     <p class="banner" role="status">
-      <b>{health.title}</b> <Message text={health.text} />
+      <b>{health.title}</b> <Message text={health.text} /> <PageLink page={health.page} />
       {health.showOtherConsoles && <OtherConsoles />}
     </p>
   );
@@ -152,14 +163,16 @@ function Console() {
       </a>
       <TopBar name={name} />
       <OutageBanner name={name} />
+      {isLoggedIn.value && <TransactionBanner />}
+      {isLoggedIn.value && <Operations />}
       <main id="main" tabIndex={-1}>
-        <Page rest={rest} />
+        {loginPrompt.value && <LoginPage />}
+        {isLoggedIn.value && <Page rest={rest} />}
       </main>
       <p class="toast" role={toast.value?.role ?? "status"} hidden={!toast.value}>
         {toast.value?.text}
       </p>
-      <Confirm />
-      <CommandPalette />
+      {isLoggedIn.value && [<Confirm />, <ValueDialog />, <CommandPalette />]}
       <ShortcutsDialog />
       <Menu />
     </>
@@ -173,7 +186,11 @@ effect(() => {
 });
 installShortcuts();
 void loadClusterName();
-void startPolling();
+watchCluster();
+addEventListener("beforeunload", (event) => {
+  const isTransactionAtRisk = transaction.value !== null && transaction.value.status !== "failed";
+  if (edits.value.size > 0 || isTransactionAtRisk || isOperationRunning.value) event.preventDefault();
+});
 const app = document.createElement("div");
 app.id = "app";
 document.body.append(app);

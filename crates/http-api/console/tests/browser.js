@@ -8,16 +8,20 @@ import { activity } from "./pages/activity.js";
 import { backup } from "./pages/backup.js";
 import { cluster } from "./pages/cluster.js";
 import { data } from "./pages/data.js";
+import { editing } from "./pages/editing.js";
 import { failover } from "./pages/failover.js";
 import { accessibility } from "./pages/accessibility.js";
+import { operations } from "./pages/operations.js";
 import { permissions } from "./pages/permissions.js";
+import { proxy } from "./pages/proxy.js";
 import { query } from "./pages/query.js";
+import { running } from "./pages/running.js";
 import { stream } from "./pages/stream.js";
 
 const nodes = Object.fromEntries(process.env.QUORLITE_NODES.split(",").map((pair) => pair.split("=")));
 const acknowledgments = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
 
-/** Requests the parent process to `kill`, `freeze` or `start` a node, and waits for the acknowledgment. */
+/** Requests the parent process to `kill`, `freeze`, `thaw` or `start` a node, and waits for the acknowledgment. */
 async function controlNode(verb, name) {
   console.log(`${verb} ${name}`);
   await acknowledgments.next();
@@ -33,6 +37,13 @@ async function execute(url, ...statements) {
   const { results, error } = await response.json();
   assert.equal(error ?? results.find((result) => result.error)?.error, undefined);
   return results;
+}
+
+/** Returns the rows of a query, which it sends directly through the HTTP API. */
+async function select(url, sql) {
+  const { results } = await (await fetch(`${url}/db/query?q=${encodeURIComponent(sql)}`)).json();
+  assert.equal(results[0].error, undefined);
+  return results[0].values ?? [];
 }
 
 async function leader() {
@@ -63,12 +74,23 @@ async function open(url, options = {}) {
     acceptDownloads: true,
     ...options,
   });
+  const bundle = process.env.CONSOLE_BUNDLE;
+  if (bundle)
+    await context.route("**/console/**", async (route) => {
+      const name = new URL(route.request().url()).pathname.replace("/console/", "") || "index.html";
+      const policy = (await fetch(`${nodes.n1}/console/`).catch(() => fetch(`${nodes.n2}/console/`))).headers.get(
+        "content-security-policy",
+      );
+      await route.fulfill({ path: `${bundle}/${name}`, headers: { "content-security-policy": policy } });
+    });
   const page = await context.newPage();
   const problems = [];
   page.setDefaultTimeout(20_000);
   page.on("pageerror", (error) => problems.push(`error: ${error.stack}`));
   page.on("console", (message) => {
-    const isExpected = page.mayFail && message.text().startsWith("Failed to load resource");
+    // Status 401 from this path makes the console show its login form.
+    const mayFail = page.mayFail || message.location().url.endsWith("/quorlite/me");
+    const isExpected = mayFail && message.text().startsWith("Failed to load resource");
     if (message.type() === "error" && !isExpected)
       problems.push(`console: ${message.text()} ${message.location().url}`);
   });
@@ -81,16 +103,20 @@ async function open(url, options = {}) {
   return page;
 }
 
-const world = { browser, nodes, controlNode, execute, leader, open };
+const world = { browser, nodes, controlNode, execute, select, leader, open };
 const tests = {
   ...cluster,
   ...query,
+  ...running,
   ...data,
+  ...editing,
   ...backup,
+  ...operations,
   ...activity,
   ...accessibility,
   ...permissions,
   ...stream,
+  ...proxy,
   ...failover,
 };
 const filters = process.argv.slice(2);

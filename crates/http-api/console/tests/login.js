@@ -1,6 +1,7 @@
 // Logs in to the console at a URL, with certificate verification, and runs a write. It is started by
 // `tests/api/test_console.py`.
 import { chromium } from "playwright-core";
+import { logIn } from "./steps.js";
 
 const [url, username, password, sql] = process.argv.slice(2);
 const browser = await chromium.launch({
@@ -8,8 +9,9 @@ const browser = await chromium.launch({
   args: ["--no-sandbox"],
 });
 try {
-  const page = await browser.newPage({ httpCredentials: { username, password } });
+  const page = await browser.newPage();
   await page.goto(url);
+  await logIn(page, { Username: username, Password: password });
   await page.getByRole("heading", { name: "is the only voter" }).waitFor();
   await page.getByRole("banner").getByText(username).waitFor();
   await page.getByRole("link", { name: "Query", exact: true }).click();

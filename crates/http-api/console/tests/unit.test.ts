@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { quantile, parseMetrics } from "../src/api/metrics";
 import { hasOutcomeInBody } from "../src/api/request";
 import { type Cell, NumberLiteral, parseRows, ResultReader } from "../src/api/rows";
 import { encodeStatements } from "../src/api/sql";
@@ -12,7 +11,7 @@ import { parseDurationSeconds, assessHealth, describeJob, type ClusterState } fr
 import type { Member } from "../src/cluster/state";
 import { formatBytes, formatDuration, formatList, formatLatency } from "../src/format";
 import { formatRows } from "../src/query/export";
-import { parameterNames, inferredType, parseValue } from "../src/query/parameters";
+import { bindParameters, inferredType, parseValue } from "../src/query/parameters";
 import { parseTime, toTimeSeries } from "../src/query/series";
 import { describeRisk } from "../src/query/risks";
 import {
@@ -24,12 +23,12 @@ import {
   splitStatements,
 } from "../src/query/statements";
 import { followSystemTheme, toggleTheme } from "../src/ui/theme";
-import { convertHistory } from "../src/cluster/history";
-import { computePoint } from "../src/cluster/points";
+import { latencyQuantile, rate, sumReadRates, toPoints } from "../src/cluster/points";
+import { formatSheetRow } from "../src/query/sheet";
 
 const RESPONSE =
   '{"results":[{"columns":["a","b"],"types":["integer","text"],"values":[[1,"x],[\\""],[9007199254740993,null],[[0,255],"é"]],"time":0.5},' +
-  '{"columns":["c"],"types":["real"]},{"rows_affected":2},{"columns":["d"],"types":["text"],"values":[["0.1234567890123456789"],[0.12345678901234566]],"error":"cut"}]}';
+  '{"columns":["c"],"types":["real"]},{"rows_affected":2},{"columns":["d"],"types":["text"],"values":[["0.1234567890123456789"],[0.12345678901234566]],"error":"cut","error_v2":{"sqlite":{"code":1}}},{"error_v2":{"sqlite":{"code":1}}}]}';
 
 test("rows are parsed correctly for every chunk size", () => {
   for (let size = 1; size <= RESPONSE.length; size++) {
@@ -75,9 +74,9 @@ test("statements are sent with exact values", () => {
   const sent = encodeStatements([
     { sql: "a" },
     { sql: "b", values: [9007199254740993n, new NumberLiteral("5.0"), null, Uint8Array.of(1, 2), 'q"'] },
-    { sql: "c", named: { x: 1 } },
+    { sql: "c", values: [1], rows: 1 },
   ]);
-  assert.equal(sent, '["a",["b",9007199254740993,5.0,null,[1,2],"q\\""],["c",{"x":1}]]');
+  assert.equal(sent, '["a",["b",9007199254740993,5.0,null,[1,2],"q\\""],{"sql":"c","params":[1],"rows":1}]');
 });
 
 test("a script is split only at statement boundaries", () => {
@@ -96,7 +95,7 @@ WITH q(a) AS (SELECT 1) INSERT INTO t SELECT * FROM q`;
       ["INSERT", 6],
     ],
   );
-  assert.deepEqual(parts[0]?.parameters, [":x", "?"]);
+  assert.deepEqual(parts[0]?.parameters, [":x", "?2"]);
   assert.ok(parts[0]?.words.has("a;b") && parts[0].words.has("t"));
   assert.ok(parts[1]?.sql.endsWith("END"));
   assert.deepEqual(parts.map(isRead), [true, false, false]);
@@ -194,23 +193,33 @@ test("parameter types are inferred from their syntax", () => {
     "NULL",
     "text",
     "text",
-    "text",
+    "",
   ]);
   assert.equal(parseValue("'it''s'"), "it's");
   assert.deepEqual(
     ["+5", ".5", "5.", "007", "-.5e2"].map((typed) => JSON.parse((parseValue(typed) as NumberLiteral).text)),
     [5, 0.5, 5, 7, -50],
   );
-  assert.deepEqual(splitStatements("SELECT ?, :a, ?, :a").map(parameterNames), [["?1", ":a", "?3"]]);
 });
 
-test("quantiles are interpolated within a bucket", () => {
-  const page = (a: number, b: number) =>
-    parseMetrics(
-      `# HELP x\nd_bucket{operation="execute",le="0.001"} ${a}\nd_bucket{operation="execute",le="0.01"} ${b}\nd_bucket{operation="execute",le="+Inf"} ${b}`,
-    );
-  assert.equal(quantile(0.5, page(10, 10), page(20, 20), "d", 'operation="execute"'), 0.0005);
-  assert.ok(Number.isNaN(quantile(0.5, page(1, 1), page(1, 1), "d", 'operation="execute"')));
+test("parameters are numbered as in SQLite", () => {
+  const [part] = splitStatements("SELECT ?3, :a, ?, :a, ?1, ?4");
+  assert.deepEqual(part.parameters, ["?1", "", "?3", ":a", "?5"]);
+  const inputs = { "?1": "one", "?3": "three", ":a": "four", "?5": "five" };
+  assert.deepEqual(bindParameters(part, inputs).values, ["one", null, "three", "four", "five"]);
+});
+
+test("the cursor selects the statement that it follows, until the next statement's line begins", () => {
+  for (const [marked, verb] of [
+    ["SELECT 1; -- note|\nDELETE", "SELECT"],
+    ["SELECT 1;|DELETE", "SELECT"],
+    ["SELECT 1 ;\n|\nDELETE", "SELECT"],
+    ["SELECT 1; /* a\nb| */\nDELETE", "SELECT"],
+    ["SELECT 1; |DELETE", "DELETE"],
+    ["SELECT 1;\n|  DELETE", "DELETE"],
+    ["|-- note\nSELECT 1; DELETE", "SELECT"],
+  ])
+    assert.equal(statementAt(splitStatements(marked.replace("|", "")), marked.indexOf("|"))?.verb, verb, marked);
 });
 
 test("durations, sizes and lists are formatted for display", () => {
@@ -256,6 +265,7 @@ test("the health summary reports a problem of several nodes once", () => {
     level: "warn",
     title: "n2 and n3: down.",
     text: "Details: refused. Remedy: start it.",
+    page: "cluster",
     otherProblems: [],
   });
   assert.equal(
@@ -319,8 +329,14 @@ test("the health summary reports the most serious problem of the server's list",
     level: "critical",
     title: "n1: log archiving is failing.",
     text: "Details: the bucket does not exist. Remedy: create it.",
+    page: "backup",
     otherProblems: [
-      { level: "warn", title: "n3: fsync is slow.", text: "Details: an fsync took 2s. Remedy: check the disk." },
+      {
+        level: "warn",
+        title: "n3: fsync is slow.",
+        text: "Details: an fsync took 2s. Remedy: check the disk.",
+        page: "cluster",
+      },
     ],
   });
   assert.match(summary(cluster(three, { problems, offlineSince: 1 })), /^The console cannot reach n1\./);
@@ -383,25 +399,11 @@ test("exported text stays text", () => {
     [null, null],
   ];
   assert.equal(formatRows("csv", ["a", "b;c"], rows, ["boolean", "text"]), 'a,"b;c"\r\n"true",=1+1\r\n\\N,\\N\r\n');
-  assert.equal(formatRows("spreadsheet", ["a", "b"], [[-1, "=1+1"]]), "\ufeffa,b\r\n-1,'=1+1\r\n");
+  assert.equal(formatRows("json", ["a", "a", "a:1"], [[1, 2, 3]]), '[\n{"a":1,"a:2":2,"a:1":3}\n]\n');
+  assert.match(formatSheetRow(["<\0_x0041_"], 0), />&#60;_x0000__x005f_x0041_</);
+  assert.throws(() => formatSheetRow(["x".repeat(32_768)], 0), /32,767 characters/);
+  assert.throws(() => formatSheetRow([1], 1_048_576), /1,048,576 rows/);
   assert.equal(formatRows("markdown", ["a_b"], [["<i>_c_|"]]), "| a_b |\n| --- |\n| \\<i\\>\\_c\\_\\| |\n");
-});
-
-test("a point has the utilization of the write lock and the conflicts", () => {
-  const sample = (at: number) =>
-    new Map([
-      ["at", at],
-      ["quorlite_raft_is_leader", 1],
-      ["quorlite_write_lock_held_seconds_total", at / 2],
-      ["quorlite_write_lock_wait_seconds_total", at * 7],
-      ['quorlite_transactions_total{outcome="committed"}', at * 10],
-      ['quorlite_transactions_total{outcome="conflict"}', at * 2],
-    ]);
-  const { lockHeld, lockWaiters, commits, conflicts } = computePoint([sample(3), sample(6)]);
-  assert.deepEqual(
-    { lockHeld, lockWaiters, commits, conflicts },
-    { lockHeld: 50, lockWaiters: 7, commits: 10, conflicts: 2 },
-  );
 });
 
 test("a time series accepts SQLite's time formats in any order", () => {
@@ -447,32 +449,41 @@ test("a time series accepts SQLite's time formats in any order", () => {
   );
 });
 
-test("a very short sampling interval reuses the previous rate", () => {
-  const sample = (at: number, reads: number) =>
-    new Map([
-      ["at", at],
-      ['quorlite_reads_total{level="weak"}', reads],
-    ]);
-  const history = [sample(0, 0), sample(3, 30)];
-  assert.equal(computePoint(history).reads, 10);
-  assert.equal(computePoint([...history, sample(3.01, 50)]).reads, 10);
-  assert.equal(computePoint([...history, sample(3.01, 50), sample(6.01, 110)]).reads, 20);
+test("the history has rates and quantiles, except where the node was down", () => {
+  const sample = (second: number, uptime: number, n: number) => ({
+    timestamp: new Date(second * 1000).toISOString(),
+    values: { process: { uptime: uptime * 1000 }, store: { reads: n }, write_latency: { le_1000us: n, all: n } },
+  });
+  // The node restarts at 25, and hangs from 40 to 100.
+  const samples = [sample(10, 10, 0), sample(20, 20, 50), sample(30, 5, 60), sample(40, 15, 80), sample(100, 75, 90)];
+  const intervals = toPoints(samples, 100_000).map((point) => point.interval);
+  assert.deepEqual(
+    intervals.map((interval) => interval && rate(interval, "store.reads")),
+    [undefined, 5, undefined, 2, undefined],
+  );
+  assert.equal(latencyQuantile(intervals[1], 0.5), 0.5);
 });
 
-test("the history fills the charts, except where the node was down", () => {
-  const sample = (second: number, reads: number) => ({
-    timestamp: new Date(second * 1000).toISOString(),
-    values: { raft: { role: "Leader" }, store: { reads }, write_latency: { le_1000us: reads, all: reads } },
-  });
-  const values = [sample(10, 0), sample(20, 50), sample(100, 0), sample(110, 200)];
-  const { points, newest } = convertHistory({ time: new Date(115_000).toISOString(), values }, 5000);
-  const pointAt = (second: number) => points.at(-Math.round((115 - second) / 3));
+test("the reads of the cluster are the sum over the nodes that were up", () => {
+  const reads = {
+    n1: [
+      [0, 0],
+      [10_000, 50],
+      [60_000, 50],
+    ],
+    n2: [
+      [3000, 1_000_000],
+      [13_000, 1_000_020],
+    ],
+    restarted: [
+      [2000, 900],
+      [12_000, 0],
+    ],
+  };
   assert.deepEqual(
-    [16, 55, 106, 112].map((second) => pointAt(second)?.reads),
-    [5, NaN, 20, 20],
+    [15_000, 50_000].map((atMs) => sumReadRates(reads, atMs, 60_000)),
+    [7, 0],
   );
-  assert.equal(pointAt(106)?.p50, 0.5);
-  assert.equal(newest[0]?.get("at"), 4995);
 });
 
 test("a time in a gap moves to the closest bound of a range, with its microseconds", () => {

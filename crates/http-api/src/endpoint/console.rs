@@ -10,7 +10,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use hyper::header::{self, HeaderMap, HeaderName, HeaderValue};
 use hyper::{Method, StatusCode};
-use service::Permission::{Public, Ui};
+use service::Permission::Public;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::endpoint::PathMatch::{Exactly, Prefix};
@@ -22,12 +22,12 @@ use crate::response::ApiResponse;
 #[cfg(test)]
 mod tests;
 
-/// The routes handled by this module.
+/// The routes handled by this module. The files contain no data, and must be public so that the login form can load.
 #[rustfmt::skip]
 pub const ROUTES: &[ApiRoute] = &[
     plain_route("/", Exactly, ANY_METHOD, Public, Always(|request| Box::pin(redirect_root_to_console(request)))),
     plain_route("/console", Exactly, ANY_METHOD, Public, Always(|request| Box::pin(redirect_to_trailing_slash(request)))),
-    plain_route("/console", Prefix, &[Method::GET, Method::HEAD], Ui, Always(|request| Box::pin(serve_asset(request)))),
+    plain_route("/console", Prefix, &[Method::GET, Method::HEAD], Public, Always(|request| Box::pin(serve_asset(request)))),
 ];
 
 /// The path of the console's home page.
@@ -44,7 +44,6 @@ const ASSET_HEADERS: [(HeaderName, &str); 5] = [
     (header::CACHE_CONTROL, "no-cache"),
     (header::VARY, "Accept-Encoding"),
     (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
-    // Over plain HTTP, only `Referer` proves that a download link was followed from the console.
     (header::REFERRER_POLICY, "same-origin"),
 ];
 
@@ -73,13 +72,14 @@ macro_rules! file {
     };
 }
 
-static ASSETS: [Asset; 7] = [
+static ASSETS: [Asset; 8] = [
     file!("index.html", "text/html; charset=utf-8"),
     file!("static/css/console.css", "text/css; charset=utf-8"),
     file!("static/js/theme.js", "text/javascript; charset=utf-8"),
     file!("static/js/console.js", "text/javascript; charset=utf-8"),
     file!("static/js/editor.js", "text/javascript; charset=utf-8"),
     file!("static/js/plot.js", "text/javascript; charset=utf-8"),
+    file!("static/js/workbook.js", "text/javascript; charset=utf-8"),
     file!("static/favicon.ico", "image/svg+xml"),
 ];
 

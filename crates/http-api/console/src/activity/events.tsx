@@ -1,9 +1,9 @@
 // The Events page: recent elections, membership changes, transfers, quarantines, problems, backups and restores.
 
 import { useState } from "preact/hooks";
-import { hasPermission } from "../cluster/state";
-import { formatTimestamp } from "../format";
-import { ActivityProblems, MissingPermission, useActivity } from "./members";
+import { hasPermission } from "../login/user";
+import { formatTime } from "../format";
+import { ActivityProblems, MEMBER_TIMEOUT, MissingPermission, useActivity } from "./members";
 
 const TITLE = "Recent events";
 const REFRESH_INTERVAL_MS = 5000;
@@ -33,7 +33,7 @@ function EventTable({ events }: { events: ClusterEvent[] }) {
           <tr>
             <td class="soft">
               <time dateTime={event.time} title={event.time}>
-                {formatTimestamp(Date.parse(event.time))}
+                {formatTime(event.time)}
               </time>
             </td>
             <td class="soft">{event.kind}</td>
@@ -52,7 +52,10 @@ function EventTable({ events }: { events: ClusterEvent[] }) {
 
 function Events() {
   const [kind, setKind] = useState("");
-  const activity = useActivity<{ events: ClusterEvent[] }>("/quorlite/events?limit=1000", REFRESH_INTERVAL_MS);
+  const activity = useActivity<{ events: ClusterEvent[] }>(
+    `/quorlite/events?limit=1000&${MEMBER_TIMEOUT}`,
+    REFRESH_INTERVAL_MS,
+  );
   const events = activity.data?.events ?? [];
   // The kinds come from the response, so a new kind needs no change here.
   const kinds = [...new Set(["", kind, ...events.map((event) => event.kind)])].sort();
@@ -61,7 +64,7 @@ function Events() {
       <div class="headline">
         <div>
           <h1>{TITLE}</h1>
-          <p>What the nodes have observed since they started, newest first. Times are in your time zone.</p>
+          <p>What the nodes have observed since they started, newest first.</p>
         </div>
       </div>
       <div class="toolbar">

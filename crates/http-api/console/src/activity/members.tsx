@@ -1,6 +1,7 @@
 // Loads data that the node collects from all members, and names the members that are missing from it.
 
 import { useEffect, useState } from "preact/hooks";
+import { startPolling } from "../api/poll";
 import { fetchJson } from "../api/request";
 import { offlineSince } from "../cluster/state";
 import { formatList } from "../format";
@@ -26,26 +27,17 @@ export function useActivity<T>(path: string, refreshMs?: number): Activity<T> {
   const [state, setState] = useState<Omit<Activity<T>, "reload">>({ data: null, error: "" });
   const [reloads, setReloads] = useState(0);
   useEffect(() => {
-    const request = new AbortController();
-    let timer = 0;
-    const load = async () => {
+    const load = async (signal: AbortSignal) => {
       try {
-        setState({ data: await fetchJson(`${path}&${MEMBER_TIMEOUT}`, { signal: request.signal }), error: "" });
+        setState({ data: await fetchJson(path, { signal }), error: "" });
       } catch (error) {
-        if (request.signal.aborted) return;
-        setState(({ data }) => ({ data, error: (error as Error).message }));
+        if (!signal.aborted) setState(({ data }) => ({ data, error: (error as Error).message }));
       }
-      scheduleNext();
     };
-    const scheduleNext = () => {
-      if (refreshMs && !request.signal.aborted)
-        timer = setTimeout(() => (document.hidden ? scheduleNext() : load()), refreshMs);
-    };
-    void load();
-    return () => {
-      request.abort();
-      clearTimeout(timer);
-    };
+    if (refreshMs) return startPolling(refreshMs, load);
+    const request = new AbortController();
+    void load(request.signal);
+    return () => request.abort();
   }, [path, reloads]);
   return { ...state, reload: () => setReloads((count) => count + 1) };
 }

@@ -3,8 +3,9 @@
 import { Fragment } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { fetchJson } from "../api/request";
-import { hasPermission, members } from "../cluster/state";
-import { formatCount, formatLatency, formatList, pluralize } from "../format";
+import { members } from "../cluster/state";
+import { formatCount, formatLatency, formatList, formatTime, pluralize } from "../format";
+import { hasPermission } from "../login/user";
 import { openInEditor } from "../query/page";
 import { Plan } from "../query/result";
 import { shortenColumnList, splitStatements } from "../query/statements";
@@ -35,6 +36,7 @@ type Counter = (typeof COLUMNS)[number]["field"];
 interface StatementStatistics extends Record<Counter, number> {
   id: string;
   sql: string;
+  max_time_at: string | null;
   has_plan: boolean;
 }
 
@@ -45,7 +47,6 @@ function confirmReset(onReset: () => void): void {
     request: { method: "DELETE", path: PATH },
     confirmLabel: "Reset",
     kind: "main",
-    permission: "leader-ops",
     run: async () => {
       const { nodes } = await fetchJson<{ nodes: MemberResponse[] }>(`${PATH}?${MEMBER_TIMEOUT}`, { method: "DELETE" });
       onReset();
@@ -121,6 +122,7 @@ function StatementTable({
                 {COLUMNS.map(({ field, label, format }) => (
                   <td class={`num ${statement[field] === 0 ? "faint" : field}`} data-label={label}>
                     {format(statement[field])}
+                    {field === "max_time" && statement.max_time_at && <time>{formatTime(statement.max_time_at)}</time>}
                   </td>
                 ))}
               </tr>
@@ -144,7 +146,7 @@ function Statements() {
   const [node, setNode] = useState("");
   // The list is not refreshed automatically, because its rows would move while the user reads a plan.
   const activity = useActivity<{ statements: StatementStatistics[]; count: number; evictions: number }>(
-    `${PATH}?sort=${sort}${node && `&node=${encodeURIComponent(node)}`}`,
+    `${PATH}?${MEMBER_TIMEOUT}&sort=${sort}${node && `&node=${encodeURIComponent(node)}`}`,
   );
   const { data } = activity;
   return (

@@ -2,15 +2,10 @@
 
 import { signal } from "@preact/signals";
 
-/** Credentials that override the browser's Basic auth credentials. They are kept only in this tab's memory. */
-export interface Credentials {
-  name: string;
-  password: string;
-}
+/** The `Authorization` header of the user who has logged in. Session storage keeps it until the tab is closed. */
+export const authorization = signal(sessionStorage.getItem("authorization"));
 
-export const credentials = signal<Credentials | null>(null);
-
-/** A non-2xx response. The message is the response body, or a default text if the body is empty. */
+/** A non-2xx response. The message is the error in the response body, or a default text if there is none. */
 export class HttpError extends Error {
   constructor(
     readonly status: number,
@@ -22,6 +17,9 @@ export class HttpError extends Error {
 
 /** No response was received from a node, because the node is down or the network failed. */
 export class NetworkError extends Error {}
+
+/** Whether a request that has failed with `error` may nevertheless have taken effect. */
+export const mayHaveExecuted = (error: unknown): boolean => !(error instanceof HttpError) || error.status === 504;
 
 export interface RequestOptions {
   method?: "GET" | "POST" | "DELETE";
@@ -44,15 +42,11 @@ const DEFAULT_MESSAGES: Record<number, string> = {
  */
 export const apiUrl = (path: string): string => new URL(`..${path}`, location.href).href;
 
-/**
- * Returns the Authorization header for the override credentials. Without an override, the browser adds its own header.
- */
-export function authHeaders(): Record<string, string> {
-  const override = credentials.value;
-  if (!override) return {};
-  const utf8 = new TextEncoder().encode(`${override.name}:${override.password}`);
-  return { authorization: `Basic ${btoa(String.fromCharCode(...utf8))}` };
-}
+/** Returns the headers of every request. With the first one, status 401 does not open the browser's login dialog. */
+export const commonHeaders = (): Record<string, string> => ({
+  "x-quorlite-console": "1",
+  ...(authorization.value && { authorization: authorization.value }),
+});
 
 /**
  * Whether the body is a regular result. Besides a 2xx status, that applies to status 507 for a write, which has the same
@@ -67,10 +61,7 @@ export async function sendRequest(path: string, request: RequestOptions = {}): P
   try {
     response = await fetch(apiUrl(path), {
       ...request,
-      // With this header, a missing permission does not open the browser's login dialog. The console prompts for
-      // credentials instead, and names the required permission.
-      headers: { "x-quorlite-console": "1", ...authHeaders(), ...request.headers },
-      credentials: credentials.value ? "omit" : "same-origin",
+      headers: { ...commonHeaders(), ...request.headers },
       cache: "no-store",
     });
   } catch (error) {
@@ -82,11 +73,18 @@ export async function sendRequest(path: string, request: RequestOptions = {}): P
   if ([502, 503, 504].includes(response.status) && !response.headers.has("x-rqlite-version")) {
     throw new NetworkError(`The node is unreachable. A gateway returned HTTP ${response.status}.`);
   }
-  const text = (await response.text().catch(() => "")).trim();
-  throw new HttpError(
-    response.status,
-    text || DEFAULT_MESSAGES[response.status] || `The node returned HTTP ${response.status}.`,
-  );
+  throw toHttpError(response.status, await response.text().catch(() => ""));
+}
+
+/** Converts a failed response, whose body is either plain text or `{"error": …}`. */
+export function toHttpError(status: number, body: string): HttpError {
+  let text = body.trim();
+  try {
+    text = (JSON.parse(text) as { error?: string }).error ?? text;
+  } catch {
+    // The body is plain text.
+  }
+  return new HttpError(status, text || DEFAULT_MESSAGES[status] || `The node returned HTTP ${status}.`);
 }
 
 export async function fetchJson<T>(path: string, request?: RequestOptions): Promise<T> {

@@ -98,7 +98,8 @@ export class ResultReader {
       else if (code === OPEN_ARRAY || code === OPEN_OBJECT) {
         this.#depth++;
         if (this.#depth === RESULT_DEPTH && code === OPEN_OBJECT) this.#index++;
-        if (this.#depth === ROW_DEPTH && !this.#inValues) {
+        // An object at this depth is a part of `error_v2`.
+        if (this.#depth === ROW_DEPTH && code === OPEN_ARRAY && !this.#inValues) {
           bufferUpTo(i);
           this.#beginValues();
         }

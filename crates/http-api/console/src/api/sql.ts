@@ -1,17 +1,19 @@
 // Executes SQL statements on the node, and streams the result rows.
 
 import { signal } from "@preact/signals";
-import { sendRequest, type RequestOptions } from "./request";
+import { mayHaveExecuted, sendRequest, type RequestOptions } from "./request";
+import { isRestricted } from "../login/user";
 import { type Cell, type Envelope, NumberLiteral, ResultReader, type RowsCallback } from "./rows";
 
 /** The URL parameters that make the API return values as they are stored, instead of converting them as rqlite does. */
 export const STORED_VALUES = "stored_values&lossy_text";
 
-/** A SQL statement with positional or named parameters. */
+/** A SQL statement with positional parameters. */
 export interface Statement {
   sql: string;
   values?: Cell[];
-  named?: Record<string, Cell>;
+  /** The request is rolled back unless the statement changes exactly this many rows. */
+  rows?: number;
 }
 
 export const LEVELS = ["weak", "linearizable", "strong", "none"] as const;
@@ -25,10 +27,10 @@ function encodeValue(value: Cell): string {
 
 /** Encodes statements as a JSON request body. */
 export function encodeStatements(statements: Statement[]): string {
-  const encoded = statements.map(({ sql, values = [], named = {} }) => {
-    const members = Object.entries(named).map(([name, value]) => `${JSON.stringify(name)}:${encodeValue(value)}`);
-    const parameters = [...values.map(encodeValue), ...(members.length ? [`{${members.join()}}`] : [])];
-    return parameters.length ? `[${[JSON.stringify(sql), ...parameters].join()}]` : JSON.stringify(sql);
+  const encoded = statements.map(({ sql, values = [], rows }) => {
+    const [text, parameters] = [JSON.stringify(sql), values.map(encodeValue).join()];
+    if (rows !== undefined) return `{"sql":${text},"params":[${parameters}],"rows":${rows}}`;
+    return parameters ? `[${text},${parameters}]` : text;
   });
   return `[${encoded.join()}]`;
 }
@@ -103,6 +105,7 @@ export async function sendWrites(
   onRows: RowsCallback,
   request?: RequestOptions,
 ): Promise<SqlResponse> {
+  if (isRestricted()) return sendStatements(path, statements, onRows, request);
   const response = await sendStatements(
     path,
     [foreignKeysPragma(), ...statements],
@@ -111,6 +114,37 @@ export async function sendWrites(
   );
   const [pragma, ...results] = response.results ?? [];
   return { ...response, results, error: response.error ?? pragma?.error };
+}
+
+/** A write may or may not have been committed. */
+export class UnknownOutcomeError extends Error {
+  override message = "The outcome of this write is unknown. It is safe to retry: the write will not be applied twice.";
+}
+
+/** The keys of writes with an unknown outcome. If a retry is rejected, the first attempt may still have succeeded. */
+const unconfirmedKeys = new Set<string>();
+
+/** Sends a write with an idempotency key. Throws `UnknownOutcomeError` unless the node reports what has happened. */
+export async function sendWithKey(
+  key: string,
+  send: (headers: Record<string, string>) => Promise<SqlResponse>,
+): Promise<SqlResponse> {
+  try {
+    const response = await send({ "idempotency-key": key });
+    if (response.code !== "outcome_unknown") return response;
+  } catch (error) {
+    if (!mayHaveExecuted(error) && !unconfirmedKeys.has(key)) throw error;
+  }
+  unconfirmedKeys.add(key);
+  throw new UnknownOutcomeError();
+}
+
+/** Executes statements atomically, and returns their log index. The `cause` of a thrown SQL error is the API's code. */
+export async function executeWrites(statements: Statement[], key: string): Promise<number> {
+  const response = await sendWithKey(key, (headers) => sendWrites("/db/execute", statements, () => true, { headers }));
+  const error = response.error ?? response.results.find((result) => result.error)?.error;
+  if (error) throw new Error(error, { cause: response.code });
+  return response.index;
 }
 
 export interface Rows {

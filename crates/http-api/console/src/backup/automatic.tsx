@@ -1,14 +1,20 @@
 // Lists, takes and verifies automatic backups, like `quorlite backup list`, `now` and `verify`.
 
-import { useEffect, useRef, useState } from "preact/hooks";
-import { fetchJson } from "../api/request";
-import { hasPermission, hasProblem } from "../cluster/state";
-import { formatBytes, formatTimestamp, pluralize } from "../format";
+import { useEffect, useState } from "preact/hooks";
+import { useActivity } from "../activity/members";
+import { hasProblem, offlineSince } from "../cluster/state";
+import { formatBytes, formatTime, pluralize } from "../format";
+import { hasPermission } from "../login/user";
 import { confirmation } from "../ui/dialog";
+import { isOperationRunning, type ProgressCallback, startOperation } from "../ui/operations";
 import type { Backup, History, Listing } from "./listing";
+import { PointInTimeRecovery } from "./recovery";
 import { runTask } from "./task";
 
 const PATH = "/quorlite/backups";
+
+/** Each listing reads the backup storage. */
+const REFRESH_INTERVAL_MS = 15_000;
 
 /** The result of `/quorlite/backups/verify`. */
 interface Verification {
@@ -17,18 +23,10 @@ interface Verification {
   restore_point: { time: string } | null;
 }
 
-/** The state of the most recent backup or verification. */
-interface TaskState {
-  status: "running" | "succeeded" | "failed";
-  text: string;
-}
-
-const formatIsoTime = (time: string): string => formatTimestamp(Date.parse(time));
-
 function describeVerification({ is_valid, problem, restore_point }: Verification): string {
   if (!is_valid) return `The restore drill failed: ${problem}.`;
   return restore_point
-    ? `The restore drill passed: the state at ${formatIsoTime(restore_point.time)} can be restored.`
+    ? `The restore drill passed: the state at ${formatTime(restore_point.time)} can be restored.`
     : "The restore drill passed.";
 }
 
@@ -37,7 +35,7 @@ function describeRestorableRange({ ranges, gaps }: History): string {
   const last = ranges.at(-1);
   if (!first || !last) return "";
   const exceptions = gaps.length > 0 ? `, except for ${pluralize(gaps.length, "gap")}` : "";
-  return `Restorable from ${formatIsoTime(first.from)} to ${formatIsoTime(last.until)}${exceptions}.`;
+  return `Restorable from ${formatTime(first.from)} to ${formatTime(last.until)}${exceptions}.`;
 }
 
 /** Distinguishes a history from the other histories in the same location. */
@@ -47,7 +45,7 @@ function HistoryLabel({ history }: { history: History }) {
     is_own && "this cluster",
     is_foreign && "files without a manifest",
     state === "retired" && "retired",
-    last_write && `last write at ${formatIsoTime(last_write)}`,
+    last_write && `last write at ${formatTime(last_write)}`,
     formatBytes(bytes),
   ];
   return (
@@ -60,11 +58,9 @@ function HistoryLabel({ history }: { history: History }) {
 interface BackupTableProps {
   listing: Listing;
   showsNames: boolean;
-  isBusy: boolean;
-  verify: (backup: Backup) => void;
 }
 
-function BackupTable({ listing, showsNames, isBusy, verify }: BackupTableProps) {
+function BackupTable({ listing, showsNames }: BackupTableProps) {
   const hasSeveralHistories = listing.histories.length > 1;
   return (
     <div class="scroll" tabIndex={0} role="group" aria-label="Automatic backups, newest first">
@@ -83,7 +79,7 @@ function BackupTable({ listing, showsNames, isBusy, verify }: BackupTableProps) 
           {listing.backups.toReversed().map((backup) => (
             <tr key={backup.name}>
               <td>
-                <code title={formatIsoTime(backup.time)}>{backup.label}</code>
+                <code title={formatTime(backup.time)}>{backup.label}</code>
               </td>
               {showsNames && (
                 <td class="long">
@@ -102,7 +98,11 @@ function BackupTable({ listing, showsNames, isBusy, verify }: BackupTableProps) 
               </td>
               <td class="num">{formatBytes(backup.bytes)}</td>
               <td class="num">
-                <button disabled={isBusy} aria-label={`Verify backup ${backup.label}`} onClick={() => verify(backup)}>
+                <button
+                  disabled={isOperationRunning.value}
+                  aria-label={`Verify backup ${backup.label}`}
+                  onClick={() => verify(backup)}
+                >
                   Verify
                 </button>
               </td>
@@ -114,77 +114,57 @@ function BackupTable({ listing, showsNames, isBusy, verify }: BackupTableProps) 
   );
 }
 
-export function AutomaticBackups({
-  listing,
-  setListing,
-}: {
-  listing: Listing | null;
-  setListing: (listing: Listing) => void;
-}) {
+function verify(backup?: Backup): Promise<void> {
+  return startOperation("Restore drill", async (report) => {
+    const request = new AbortController();
+    const cancel = () => request.abort(new Error("Canceled."));
+    const path = `${PATH}/verify${backup ? `?${new URLSearchParams({ name: backup.name })}` : ""}`;
+    const result = await runTask<Verification>(path, { method: "POST", signal: request.signal }, (progress) =>
+      report({ ...progress, cancel }),
+    );
+    if (!result.is_valid) throw new Error(describeVerification(result));
+    return describeVerification(result);
+  });
+}
+
+async function takeBackup(report: ProgressCallback): Promise<string> {
+  const { index } = await runTask<{ index: number | null }>(PATH, { method: "POST" }, report);
+  return index === null
+    ? "There is nothing to back up, because the database has never been written to."
+    : "Stored a backup of the database.";
+}
+
+function confirmBackup(): void {
+  confirmation.value = {
+    title: "Back up the database now?",
+    lines: [
+      "The leader uploads a backup, even if nothing has changed.",
+      "Like a scheduled backup, it can expire earlier backups.",
+    ],
+    request: { method: "POST", path: PATH },
+    confirmLabel: "Back up",
+    kind: "main",
+    run: async () => void startOperation("Backup", takeBackup),
+  };
+}
+
+/** Keeps the listing current, for the list of backups and for the timeline. */
+export function ListedBackups() {
+  const { data, error, reload } = useActivity<Listing>(PATH, REFRESH_INTERVAL_MS);
+  // An operation can add a backup, so list them again when it ends.
+  const isBusy = isOperationRunning.value;
+  useEffect(() => (isBusy ? reload : undefined), [isBusy]);
+  return (
+    <>
+      <AutomaticBackups listing={data} error={error} />
+      <PointInTimeRecovery listing={data} />
+    </>
+  );
+}
+
+export function AutomaticBackups({ listing, error }: { listing: Listing | null; error?: string }) {
   const [showsNames, setShowsNames] = useState(false);
-  const [listError, setListError] = useState("");
-  const [task, setTask] = useState<TaskState | null>(null);
-  const verification = useRef<AbortController | null>(null);
-  const showProgress = (text: string) => setTask({ status: "running", text });
-  const loadListing = async () => {
-    try {
-      setListing(await fetchJson<Listing>(PATH));
-      setListError("");
-    } catch (error) {
-      setListError((error as Error).message);
-    }
-  };
-  useEffect(() => {
-    if (hasPermission("backup")) void loadListing();
-    return () => verification.current?.abort();
-  }, []);
-  const takeBackup = async () => {
-    showProgress("Taking a backup…");
-    try {
-      const { index } = await runTask<{ index: number | null }>(PATH, { method: "POST" }, showProgress);
-      if (hasPermission("backup")) await loadListing();
-      setTask({
-        status: "succeeded",
-        text:
-          index === null
-            ? "There is nothing to back up, because the database has never been written to."
-            : "Stored a backup of the database.",
-      });
-    } catch (error) {
-      setTask({ status: "failed", text: (error as Error).message });
-    }
-  };
-  const confirmBackup = () => {
-    confirmation.value = {
-      title: "Back up the database now?",
-      lines: [
-        "The leader uploads a backup, even if nothing has changed.",
-        "Like a scheduled backup, it can expire earlier backups.",
-      ],
-      request: { method: "POST", path: PATH },
-      confirmLabel: "Back up",
-      kind: "main",
-      permission: "snapshot",
-      // An upload can take hours, so the page shows its progress instead of the dialog.
-      run: async () => void takeBackup(),
-    };
-  };
-  const verify = async (backup?: Backup) => {
-    verification.current = new AbortController();
-    const { signal } = verification.current;
-    showProgress(`Verifying ${backup?.label ?? "the newest state"}…`);
-    try {
-      const result = await runTask<Verification>(
-        `${PATH}/verify${backup ? `?${new URLSearchParams({ name: backup.name })}` : ""}`,
-        { method: "POST", signal },
-        showProgress,
-      );
-      setTask({ status: result.is_valid ? "succeeded" : "failed", text: describeVerification(result) });
-    } catch (error) {
-      setTask({ status: "failed", text: (error as Error).message });
-    }
-  };
-  const isBusy = task?.status === "running";
+  const isBusy = isOperationRunning.value;
   return (
     <section class="automatic">
       <div class="toolbar">
@@ -199,9 +179,6 @@ export function AutomaticBackups({
               />{" "}
               Show names
             </label>
-            <button class="plain" onClick={loadListing}>
-              Refresh
-            </button>
             <button class="plain" disabled={isBusy} onClick={() => verify()}>
               Verify latest
             </button>
@@ -213,9 +190,7 @@ export function AutomaticBackups({
           </button>
         )}
       </div>
-      {listing && listing.backups.length > 0 && (
-        <BackupTable listing={listing} showsNames={showsNames} isBusy={isBusy} verify={verify} />
-      )}
+      {listing && listing.backups.length > 0 && <BackupTable listing={listing} showsNames={showsNames} />}
       {listing && (
         <p class="soft">
           {listing.backups.length > 0 ? pluralize(listing.backups.length, "backup") : "There is no backup"} at{" "}
@@ -237,13 +212,14 @@ export function AutomaticBackups({
         <p class="warning">A restore needs a decision: {listing.no_default_reason}</p>
       )}
       {!hasPermission("snapshot") && <p class="soft">Taking a backup requires the snapshot permission.</p>}
-      {!hasPermission("backup") && <p class="soft">Listing and verifying backups requires the backup permission.</p>}
-      <div role="status">{task && task.status !== "failed" && <p class={isBusy ? "soft" : ""}>{task.text}</p>}</div>
-      {[...new Set([listError, task?.status === "failed" && task.text])].filter(Boolean).map((error) => (
+      {!hasPermission("backup") && (
+        <p class="soft">Listing and verifying backups, and point-in-time recovery, require the backup permission.</p>
+      )}
+      {error && !offlineSince.value && (
         <p class="error" role="alert">
           {error}
         </p>
-      ))}
+      )}
     </section>
   );
 }

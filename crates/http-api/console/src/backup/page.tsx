@@ -3,11 +3,11 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { apiUrl } from "../api/request";
 import {
-  hasPermission,
+  databaseBytes,
   isReplica,
   members,
-  metrics,
-  offlineSince,
+  isStatusDenied,
+  nodeNow,
   type Problem,
   problems,
   status,
@@ -17,13 +17,14 @@ import { consoleUrl } from "../cluster/nodes";
 import { OtherProblems } from "../cluster/page";
 import { readSchema, schema } from "../data/schema";
 import { formatBytes, formatDestination, formatTime, formatCount, pluralize, formatDuration } from "../format";
-import { copyToClipboard, showToast } from "../ui/copy";
+import { hasPermission } from "../login/user";
+import { copyToClipboard } from "../ui/copy";
 import { Message } from "../ui/message";
 import { confirmation } from "../ui/dialog";
-import { AutomaticBackups } from "./automatic";
-import type { Listing } from "./listing";
-import { PointInTimeRecovery } from "./recovery";
-import { type FileKind, detectFileKind, type Progress, uploadFile, uploadPath } from "./upload";
+import { isOperationRunning, startOperation } from "../ui/operations";
+import { AutomaticBackups, ListedBackups } from "./automatic";
+import { downloadBackup } from "./download";
+import { type FileKind, detectFileKind, uploadFile, uploadPath } from "./upload";
 
 /** The `auto_backups` section of `/status`. */
 interface AutoBackups {
@@ -51,9 +52,7 @@ function summarizeBackups(auto: AutoBackups | undefined): HealthSummary {
     };
   const lastDownload = status.value?.last_backup_time;
   if (!auto) {
-    const last = lastDownload
-      ? ` The last backup was taken from this node at ${formatTime(Date.parse(lastDownload))}.`
-      : "";
+    const last = lastDownload ? ` The last backup was taken from this node at ${formatTime(lastDownload)}.` : "";
     return {
       level: "",
       title: "Automatic backups are disabled.",
@@ -67,11 +66,11 @@ function summarizeBackups(auto: AutoBackups | undefined): HealthSummary {
   if (archive?.last_error)
     return {
       level: "warn",
-      title: `The log archive is behind${archive.recoverable_until ? `: it ends at ${formatTime(Date.parse(archive.recoverable_until))}` : ""}.`,
+      title: `The log archive is behind${archive.recoverable_until ? `: it ends at ${formatTime(archive.recoverable_until)}` : ""}.`,
       text: `${archive.last_error}. ${schedule}`,
     };
   if (archive?.recoverable_until && !auto.last_error) {
-    const lagSeconds = (Date.now() - Date.parse(archive.recoverable_until)) / 1000;
+    const lagSeconds = (nodeNow() - Date.parse(archive.recoverable_until)) / 1000;
     return {
       level: "",
       title: "Point-in-time recovery is available.",
@@ -87,7 +86,7 @@ function summarizeBackups(auto: AutoBackups | undefined): HealthSummary {
     };
   // Before the first upload, the server reports a time in year 1.
   if (!(uploadedAt > 0)) return { level: "warn", title: "No backup has been reported yet.", text: schedule };
-  const age = (Date.now() - uploadedAt) / 1000;
+  const age = (nodeNow() - uploadedAt) / 1000;
   const newEntries = (status.value?.store.raft?.applied_index ?? 0) - Number(auto.last_index ?? 0);
   const written =
     newEntries > 0
@@ -154,7 +153,7 @@ function Download() {
     checked: options[name],
     onChange: (checked: boolean) => setOptions({ ...options, [name]: checked }),
   });
-  const size = (metrics.value?.get("quorlite_database_bytes") ?? 0) + (metrics.value?.get("quorlite_wal_bytes") ?? 0);
+  const size = databaseBytes.value;
   // A vacuumed copy is always in DELETE journal mode.
   const fileQuery = [options.vacuum ? "vacuum" : options.deleteMode && "fmt=delete"];
   const sqlQuery = ["fmt=sql", tables.length > 0 && `tables=${tables.map(encodeURIComponent).join()}`];
@@ -210,62 +209,25 @@ function Download() {
         />
       </details>
       <p>
-        <a class="button" href={apiUrl(href)} download={file}>
+        <button class="main" onClick={() => downloadBackup(href, file)}>
           Download
-        </a>
+        </button>
       </p>
     </section>
   );
 }
 
-interface Upload {
-  file: File;
-  kind: FileKind;
-  startedAt: number;
-  progress: Progress;
-}
-
-function UploadProgress({ upload, cancel }: { upload: Upload; cancel: () => void }) {
-  const { file, kind, startedAt, progress } = upload;
-  const elapsed = (Date.now() - startedAt) / 1000;
-  const secondsLeft = progress.sent > 0 ? (elapsed * (progress.total - progress.sent)) / progress.sent : 0;
-  return (
-    <div class="upload" role="status">
-      <p>
-        <b>{file.name}</b> <span class="soft">{kind}</span>
-      </p>
-      <progress max={progress.total || 1} value={progress.sent} aria-label="Upload progress" />
-      <p class="num soft">
-        {progress.isSent
-          ? `Uploaded ${formatBytes(progress.total)}. Validating…`
-          : `${formatBytes(progress.sent)} of ${formatBytes(progress.total)}, about ${formatDuration(secondsLeft)} left`}
-        {!progress.isSent && <button onClick={cancel}>Cancel</button>}
-      </p>
-    </div>
-  );
-}
-
 function Restore() {
-  const [upload, setUpload] = useState<Upload | null>(null);
   const [error, setError] = useState("");
   const [isDraggedOver, setDraggedOver] = useState(false);
   const fileInput = useRef<HTMLInputElement>(null);
-  const controller = useRef<AbortController | null>(null);
   const nodeCount = members.value.length;
-  const start = async (file: File, kind: FileKind) => {
-    const startedAt = Date.now();
-    controller.current = new AbortController();
-    const onProgress = (progress: Progress) => setUpload({ file, kind, startedAt, progress });
-    onProgress({ sent: 0, total: file.size, isSent: false });
-    try {
-      await uploadFile(file, kind, uploadPath(kind, nodeCount), onProgress, controller.current.signal);
-      showToast(kind === "SQL text" ? `Executed ${file.name}.` : `Restored the database from ${file.name}.`);
-      location.hash = "data";
-    } catch (cause) {
-      setError((cause as Error).message);
-    }
-    setUpload(null);
-  };
+  const start = (file: File, kind: FileKind) =>
+    startOperation(`Upload ${file.name}`, async (report) => {
+      await uploadFile(file, kind, uploadPath(kind, nodeCount), report);
+      void readSchema();
+      return kind === "SQL text" ? `Executed ${file.name}.` : `Restored the database from ${file.name}.`;
+    });
   const choose = async (file: File | undefined) => {
     setError("");
     if (!file) return;
@@ -284,17 +246,19 @@ function Restore() {
               ]
             : []),
           <>
-            <a href={apiUrl("/db/backup")} download="before.sqlite3">
+            <button class="link" onClick={() => downloadBackup("/db/backup", "before.sqlite3")}>
               Download a backup of the current data
-            </a>{" "}
+            </button>{" "}
             first.
           </>,
         ],
         request: { method: "POST", path: uploadPath(kind, nodeCount), body: `@${file.name}` },
         confirmLabel: kind === "SQL text" ? "Run script" : "Replace",
         kind: "danger",
-        permission: "load",
-        run: async () => void start(file, kind),
+        run: async () => {
+          if (isOperationRunning.value) throw new Error("Wait until the running download or operation has ended.");
+          void start(file, kind);
+        },
       };
     } catch (cause) {
       setError((cause as Error).message);
@@ -308,36 +272,32 @@ function Restore() {
   return (
     <section>
       <h2>Restore from a file</h2>
-      {upload ? (
-        <UploadProgress upload={upload} cancel={() => controller.current?.abort()} />
-      ) : (
-        <div
-          class={`upload drop ${isDraggedOver ? "over" : ""}`}
-          onDragOver={(event) => {
-            event.preventDefault();
-            setDraggedOver(true);
+      <div
+        class={`upload drop ${isDraggedOver ? "over" : ""}`}
+        onDragOver={(event) => {
+          event.preventDefault();
+          setDraggedOver(true);
+        }}
+        onDragLeave={() => setDraggedOver(false)}
+        onDrop={drop}
+      >
+        <p>
+          <span class="soft">Drop a SQLite file or SQL text here.</span>
+          <button class="plain" onClick={() => fileInput.current?.click()}>
+            Choose a file…
+          </button>
+        </p>
+        <input
+          ref={fileInput}
+          type="file"
+          hidden
+          aria-label="File to load"
+          onChange={(event) => {
+            void choose(event.currentTarget.files?.[0]);
+            event.currentTarget.value = "";
           }}
-          onDragLeave={() => setDraggedOver(false)}
-          onDrop={drop}
-        >
-          <p>
-            <span class="soft">Drop a SQLite file or SQL text here.</span>
-            <button class="plain" onClick={() => fileInput.current?.click()}>
-              Choose a file…
-            </button>
-          </p>
-          <input
-            ref={fileInput}
-            type="file"
-            hidden
-            aria-label="File to load"
-            onChange={(event) => {
-              void choose(event.currentTarget.files?.[0]);
-              event.currentTarget.value = "";
-            }}
-          />
-        </div>
-      )}
+        />
+      </div>
       {error && (
         <p class="error" role="alert">
           {error}
@@ -352,7 +312,6 @@ function Restore() {
 }
 
 export function BackupPage() {
-  const [listing, setListing] = useState<Listing | null>(null);
   useEffect(() => void readSchema(), []);
   const summary =
     describeProblems(problems.value.filter(isBackupProblem)) ??
@@ -366,6 +325,7 @@ export function BackupPage() {
         <div role="status">
           <h1>{status.value ? summary.title : "Backup"}</h1>
           <p>{status.value && <Message text={summary.text} />}</p>
+          {isStatusDenied.value && <p>Automatic backups and point-in-time recovery require the status permission.</p>}
           <OtherProblems health={summary} />
           {isUnconfigured && isReplica.value && voter && (
             <p>
@@ -380,26 +340,16 @@ export function BackupPage() {
           )}
         </div>
       </div>
-      {!offlineSince.value && status.value?.auto_backups && (
-        <AutomaticBackups listing={listing} setListing={setListing} />
-      )}
-      {!offlineSince.value && status.value?.auto_backups && hasPermission("backup") && (
-        <PointInTimeRecovery listing={listing} />
-      )}
-      {!offlineSince.value && (
-        <div class="pair">
-          {hasPermission("backup") ? (
-            <Download />
-          ) : (
-            <p class="soft">Downloading backups requires the backup permission.</p>
-          )}
-          {hasPermission("load") ? (
-            <Restore />
-          ) : (
-            <p class="soft">Restoring the database requires the load permission.</p>
-          )}
-        </div>
-      )}
+      {status.value?.auto_backups &&
+        (hasPermission("backup") ? <ListedBackups /> : <AutomaticBackups listing={null} />)}
+      <div class="pair">
+        {hasPermission("backup") ? (
+          <Download />
+        ) : (
+          <p class="soft">Downloading backups requires the backup permission.</p>
+        )}
+        {hasPermission("load") ? <Restore /> : <p class="soft">Restoring the database requires the load permission.</p>}
+      </div>
     </section>
   );
 }

@@ -1,15 +1,16 @@
 // Point-in-time recovery: search the log archive, undo a write, download an earlier state of the database, or restore
 // tables.
 
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { apiUrl } from "../api/request";
-import { hasPermission } from "../cluster/state";
+import { useState } from "preact/hooks";
+import { nodeNow } from "../cluster/state";
 import { readSchema, schema } from "../data/schema";
-import { formatCount, formatTimestamp, pluralize } from "../format";
-import { showToast } from "../ui/copy";
+import { formatCount, formatTime, formatZone, pluralize, toLocalIso } from "../format";
+import { hasPermission } from "../login/user";
 import { confirmation } from "../ui/dialog";
+import { isOperationRunning, startOperation } from "../ui/operations";
+import { downloadBackup } from "./download";
 import type { Listing } from "./listing";
-import { runTask, TaskError } from "./task";
+import { runChange, useTask } from "./task";
 import { Timeline } from "./timeline";
 import { UndoPanel } from "./undo";
 
@@ -58,8 +59,6 @@ interface RestorePlan {
   notes: string[];
 }
 
-const OUTCOME_UNKNOWN = "The restore either took effect completely or not at all. Check the data before you repeat it.";
-
 const beforeEntry = ({ position, time }: Entry): RestorePoint => ({
   at: position.replace(/\d+$/, (index) => String(Number(index) - 1)),
   description: `before entry ${position}`,
@@ -67,33 +66,20 @@ const beforeEntry = ({ position, time }: Entry): RestorePoint => ({
 });
 const atTime = (at: string): RestorePoint => ({
   at,
-  description: `at ${formatTimestamp(Date.parse(at))}`,
+  description: `at ${formatTime(at)}`,
   time: Date.parse(at),
 });
 
 const restorePath = (at: string, tables: string): string =>
   `/quorlite/restore/tables?${new URLSearchParams({ tables, at })}`;
 
-/** Formats a time for a `datetime-local` input, in the browser's time zone. */
-const toLocalInput = (time: number): string =>
-  new Date(time - new Date(time).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
-
-/** Previews (GET) or performs (POST) a table restore, and reports its progress. */
-async function runRestore(
-  method: "GET" | "POST",
-  path: string,
-  onProgress: (text: string) => void,
-  signal?: AbortSignal,
-): Promise<RestorePlan> {
-  try {
-    return await runTask<RestorePlan>(path, { method, signal }, onProgress);
-  } catch (error) {
-    if (!(error instanceof TaskError)) throw error;
-    throw new Error(
-      `${error.message}\n${method === "POST" && error.isOutcomeUnknown ? OUTCOME_UNKNOWN : "No changes were made."}`,
-    );
-  }
-}
+const describeTableChange = (table: TableChange): string =>
+  [
+    `insert ${pluralize(table.rows_inserted, "row")}`,
+    `update ${formatCount(table.rows_updated)}`,
+    `delete ${formatCount(table.rows_deleted)}`,
+    ...table.schema_changes,
+  ].join(", ");
 
 function PlanSummary({ plan, addTable }: { plan: RestorePlan; addTable: (name: string) => void }) {
   return (
@@ -101,12 +87,7 @@ function PlanSummary({ plan, addTable }: { plan: RestorePlan; addTable: (name: s
       {plan.tables.map((table) => (
         <p>
           <b>{table.name}</b>
-          {[
-            `insert ${pluralize(table.rows_inserted, "row")}`,
-            `update ${formatCount(table.rows_updated)}`,
-            `delete ${formatCount(table.rows_deleted)}`,
-            ...table.schema_changes,
-          ].join(", ")}
+          {describeTableChange(table)}
         </p>
       ))}
       {plan.foreign_key_violations.map(({ table, parent, rows }) => (
@@ -135,41 +116,15 @@ function PlanSummary({ plan, addTable }: { plan: RestorePlan; addTable: (name: s
   );
 }
 
-interface PanelState {
-  progress?: string;
-  error?: string;
-  plan?: RestorePlan;
-  /** Whether `plan` describes a completed restore instead of a preview. */
-  isRestored?: boolean;
-}
-
 function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
   const [tables, setTables] = useState("");
-  const [state, setState] = useState<PanelState>({});
-  const preview = useRef<AbortController | null>(null);
-  const previewsNextChange = useRef(false);
+  const [preview, setPreview] = useState<{ path: string } | null>(null);
   const path = restorePath(restorePoint.at, tables);
   // A preview is valid only for the tables and the restore point for which it was requested.
-  useLayoutEffect(() => {
-    setState({});
-    if (previewsNextChange.current) void loadPreview();
-    previewsNextChange.current = false;
-    return () => preview.current?.abort();
-  }, [path]);
+  const { progress, error, result: plan } = useTask<RestorePlan>(preview?.path === path ? preview : null);
   const addTable = (name: string) => {
-    previewsNextChange.current = true;
     setTables(`${tables}, ${name}`);
-  };
-  const loadPreview = async () => {
-    preview.current = new AbortController();
-    const { signal } = preview.current;
-    const update = (next: PanelState) => signal.aborted || setState(next);
-    update({ progress: "Reconstructing the database…" });
-    try {
-      update({ plan: await runRestore("GET", path, (progress) => update({ progress }), signal) });
-    } catch (error) {
-      update({ error: (error as Error).message });
-    }
+    setPreview({ path: restorePath(restorePoint.at, `${tables}, ${name}`) });
   };
   const confirmRestore = (plan: RestorePlan) => {
     const names = plan.tables.map((table) => table.name).join(", ");
@@ -183,34 +138,35 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
       request: { method: "POST", path: previewedPath },
       confirmLabel: "Restore",
       kind: "danger",
-      permission: "load",
       run: async () => {
-        try {
-          setState({
-            plan: await runRestore("POST", previewedPath, (progress) => setState({ plan, progress })),
-            isRestored: true,
-          });
-        } catch (error) {
-          setState({ plan });
-          throw error;
-        }
-        showToast(`Restored ${names} to the state ${restorePoint.description}.`);
-        await readSchema();
+        setPreview(null);
+        void startOperation(`Restore ${names}`, async (report) => {
+          const done = await runChange<RestorePlan>(previewedPath, report);
+          void readSchema();
+          const changes = done.tables.map((table) => `${table.name}: ${describeTableChange(table)}`);
+          const orphans = done.foreign_key_violations.map(
+            ({ table, rows }) => `${table}: ${pluralize(rows, "row")} without a parent row`,
+          );
+          return [
+            `Restored ${names} to the state ${restorePoint.description}.`,
+            ...changes,
+            ...orphans,
+            ...done.warnings,
+          ].join("\n");
+        });
       },
     };
   };
-  const { progress, error, plan, isRestored } = state;
   return (
     <section class="restore-point" aria-label="Restore point">
       <h3>The database {restorePoint.description}</h3>
       <p>
-        <a
-          class="button"
-          href={apiUrl(`/db/backup?at=${encodeURIComponent(restorePoint.at)}`)}
-          download="before.sqlite3"
+        <button
+          class="main"
+          onClick={() => downloadBackup(`/db/backup?at=${encodeURIComponent(restorePoint.at)}`, "before.sqlite3")}
         >
           Download database
-        </a>
+        </button>
         <span class="soft">or restore tables:</span>
         <input
           aria-label="Tables"
@@ -227,13 +183,13 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
               <option value={candidate.name} />
             ))}
         </datalist>
-        <button class="plain" disabled={!tables.trim() || !!progress} onClick={loadPreview}>
+        <button class="plain" disabled={!tables.trim() || !!progress} onClick={() => setPreview({ path })}>
           Preview
         </button>
         {hasPermission("load") && (
           <button
             class="plain"
-            disabled={!plan || isRestored || !!progress}
+            disabled={!plan || isOperationRunning.value}
             onClick={() => plan && confirmRestore(plan)}
           >
             Restore…
@@ -250,9 +206,7 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
           </p>
         )}
         {plan && !hasPermission("load") && <p class="soft">Restoring tables requires the load permission.</p>}
-        {plan && (
-          <p class="soft">{isRestored ? "The restore made these changes:" : "The restore would make these changes:"}</p>
-        )}
+        {plan && <p class="soft">The restore would make these changes:</p>}
         {plan && <PlanSummary plan={plan} addTable={addTable} />}
       </div>
       {error && (
@@ -266,14 +220,9 @@ function RestorePanel({ restorePoint }: { restorePoint: RestorePoint }) {
 
 type Selection = { kind: "restore"; point: RestorePoint } | { kind: "undo"; positions: string[] };
 
-type SearchState =
-  | { status: "idle" }
-  | { status: "running"; progress: string }
-  | { status: "failed"; error: string }
-  | { status: "done"; result: SearchResult };
-
 export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
-  const [state, setState] = useState<SearchState>({ status: "idle" });
+  const [request, setRequest] = useState<{ path: string } | null>(null);
+  const { progress, error, result } = useTask<SearchResult>(request);
   const [contains, setContains] = useState("");
   const [until, setUntil] = useState("");
   const [selection, setSelection] = useState<Selection | null>(null);
@@ -287,31 +236,16 @@ export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
         : [...undoPositions, position],
     );
   const setRestorePoint = (point: RestorePoint) => setSelection({ kind: "restore", point });
-  const currentSearch = useRef<AbortController | null>(null);
-  useEffect(() => () => currentSearch.current?.abort(), []);
-  const search = async () => {
-    currentSearch.current?.abort();
-    currentSearch.current = new AbortController();
-    const { signal } = currentSearch.current;
-    const update = (next: SearchState) => signal.aborted || setState(next);
+  const search = () => {
     const parameters = new URLSearchParams({ contains });
     if (until) parameters.set("at", new Date(until).toISOString());
-    update({ status: "running", progress: "Searching…" });
-    try {
-      // With `progress`, the search has no timeout, as in `quorlite backup search`.
-      const result = await runTask<SearchResult>(`/quorlite/archive?${parameters}&progress`, { signal }, (progress) =>
-        update({ status: "running", progress }),
-      );
-      update({ status: "done", result });
-    } catch (error) {
-      update({ status: "failed", error: (error as Error).message });
-    }
+    // With `progress`, the search has no timeout, as in `quorlite backup search`.
+    setRequest({ path: `/quorlite/archive?${parameters}&progress` });
   };
   const selectTime = (time: string) => {
     setRestorePoint(atTime(time));
-    setUntil(toLocalInput(Date.parse(time)));
+    setUntil(toLocalIso(Date.parse(time)));
   };
-  const result = state.status === "done" ? state.result : null;
   const entries = result?.entries ?? [];
   return (
     <section class="archive">
@@ -320,7 +254,7 @@ export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
       <form
         onSubmit={(event) => {
           event.preventDefault();
-          void search();
+          search();
         }}
       >
         <label>
@@ -338,7 +272,8 @@ export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
             step="1"
             value={until}
             onInput={(event) => setUntil(event.currentTarget.value)}
-          />
+          />{" "}
+          {formatZone(Date.parse(until) || nodeNow())}
         </label>
         <button class="plain">Find</button>
         <button
@@ -350,16 +285,16 @@ export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
           Use this time
         </button>
       </form>
-      {state.status === "failed" && (
+      {error && (
         <p class="error" role="alert">
-          {state.error}
+          {error}
         </p>
       )}
       <div role="status">
-        {state.status === "idle" && (
+        {!request && (
           <p class="soft">Click the timeline to choose a time, or enter part of a statement and click Find.</p>
         )}
-        {state.status === "running" && <p class="soft">{state.progress}</p>}
+        {progress && <p class="soft">{progress}</p>}
         {result && entries.length === 0 && <p class="soft">No matching statements in that hour.</p>}
       </div>
       {result?.gaps.map(({ message }) => (
@@ -378,7 +313,7 @@ export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
                     onChange={() => toggleUndo(entry.position)}
                   />
                 )}{" "}
-                {formatTimestamp(Date.parse(entry.time))}
+                {formatTime(entry.time)}
               </span>
               <code>
                 {entry.user && <span class="soft">(by {entry.user}) </span>}
@@ -403,7 +338,9 @@ export function PointInTimeRecovery({ listing }: { listing: Listing | null }) {
           )}
         </ol>
       )}
-      {undoPositions.length > 0 && <UndoPanel key={undoPositions.join()} positions={undoPositions} />}
+      {undoPositions.length > 0 && (
+        <UndoPanel key={undoPositions.join()} positions={undoPositions} onStart={() => setSelection(null)} />
+      )}
       {restorePoint && <RestorePanel restorePoint={restorePoint} />}
     </section>
   );

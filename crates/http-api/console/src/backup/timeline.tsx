@@ -1,6 +1,6 @@
 // Draws the restorable range as a timeline with its backups and gaps. A click chooses the closest restorable time.
 
-import { formatTimestamp } from "../format";
+import { formatTime } from "../format";
 import { findClosestRestorableTime, type Listing } from "./listing";
 
 interface TimelineProps {
@@ -34,7 +34,7 @@ export function Timeline({ listing, selectedMs, selectTime }: TimelineProps) {
         {history.gaps.map((gap) => {
           const fromMs = Date.parse(gap.from);
           const untilMs = Date.parse(gap.until);
-          const title = `Not restorable between ${formatTimestamp(fromMs)} and ${formatTimestamp(untilMs)}`;
+          const title = `Not restorable between ${formatTime(fromMs)} and ${formatTime(untilMs)}`;
           return (
             <span
               class="gap"
@@ -49,9 +49,9 @@ export function Timeline({ listing, selectedMs, selectTime }: TimelineProps) {
         {selectedMs !== undefined && <b style={{ left: `${toPercent(selectedMs)}%` }} />}
       </div>
       <p class="ends soft">
-        <span>{formatTimestamp(startMs)}</span>
+        <span>{formatTime(startMs)}</span>
         <span>Ticks are backups.{history.gaps.length > 0 && " Hatched times cannot be restored."}</span>
-        <span>{formatTimestamp(endMs)}</span>
+        <span>{formatTime(endMs)}</span>
       </p>
     </div>
   );

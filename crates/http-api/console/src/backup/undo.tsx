@@ -1,10 +1,13 @@
-// Previews and performs the undo of writes. Conflicts need flags, for which the panel shows the shell's command.
+// Previews and performs the undo of writes.
 
-import { useEffect, useState } from "preact/hooks";
-import { hasPermission } from "../cluster/state";
-import { formatCount, formatTimestamp, pluralize } from "../format";
+import { useMemo, useState } from "preact/hooks";
+import { readSchema } from "../data/schema";
+import { formatCount, formatTime, pluralize } from "../format";
+import { hasPermission } from "../login/user";
+import { saveFile } from "../ui/copy";
 import { confirmation } from "../ui/dialog";
-import { runTask, TaskError } from "./task";
+import { isOperationRunning, type ProgressCallback, startOperation } from "../ui/operations";
+import { runChange, useTask } from "./task";
 
 interface RowCounts {
   rows_inserted: number;
@@ -15,29 +18,21 @@ interface RowCounts {
 /** The result of `/quorlite/undo`; see `common::responses::undo::UndoReport`. */
 interface UndoReport {
   entries: (RowCounts & { index: number; time: string | null; user: string | null; sql: string })[];
-  tables: (RowCounts & { name: string; samples: string[] })[];
+  tables: (RowCounts & { name: string; rows_renumbered: number; samples: string[] })[];
   conflicts: { table: string; kind: string; rows: number; examples: string[] }[];
   required_flag: string | null;
   unmatched_statements?: string[];
   warnings: string[];
   notes: string[];
-  /** The log index of the undo, or null for a preview. */
-  index: number | null;
 }
 
-type UndoState =
-  | { status: "running"; progress: string }
-  | { status: "failed"; error: string }
-  | { status: "done"; report: UndoReport };
+/** The parameters that resolve conflicts, with their labels. */
+const RESOLUTIONS = {
+  new_ids: "Give new IDs to rows whose IDs were reused",
+  skip_conflicts: "Skip conflicts, and keep the later values",
+};
 
-const OUTCOME_UNKNOWN = "The undo either took effect completely or not at all. You can safely repeat it.";
-
-function describeOutcome({ index, required_flag }: UndoReport): string {
-  if (index !== null) return "The undo made these changes:";
-  return required_flag
-    ? "Apart from the conflicts, the undo would make these changes:"
-    : "The undo would make these changes:";
-}
+const DETAILS_FILE = "undo-details.jsonl";
 
 function describeChanges({ rows_inserted, rows_updated, rows_deleted }: RowCounts): string {
   if (rows_inserted + rows_updated + rows_deleted === 0) return "changed no rows, ignored";
@@ -45,26 +40,29 @@ function describeChanges({ rows_inserted, rows_updated, rows_deleted }: RowCount
   return `inserted ${inserted}, updated ${formatCount(rows_updated)}, deleted ${formatCount(rows_deleted)}`;
 }
 
-function UndoSummary({ positions, report }: { positions: string[]; report: UndoReport }) {
+function UndoSummary({ report }: { report: UndoReport }) {
   return (
     <>
       {report.entries.map((entry) => (
         <p>
           <span class="soft">
             Entry {entry.index}
-            {entry.time && ` at ${formatTimestamp(Date.parse(entry.time))}`}
+            {entry.time && ` at ${formatTime(entry.time)}`}
             {entry.user && ` by ${entry.user}`} ({describeChanges(entry)})
           </span>
           <code>{entry.sql}</code>
         </p>
       ))}
-      <p class="soft">{describeOutcome(report)}</p>
+      <p class="soft">
+        {report.conflicts.length > 0 ? "Apart from the conflicts, the" : "The"} undo would make these changes:
+      </p>
       {report.tables.map((table) => (
         <>
           <p>
             <b>{table.name}</b>
             insert {pluralize(table.rows_inserted, "row")}, update {formatCount(table.rows_updated)}, delete{" "}
             {formatCount(table.rows_deleted)}
+            {table.rows_renumbered > 0 && `, assign ${pluralize(table.rows_renumbered, "new ID")}`}
           </p>
           {table.samples.map((sample) => (
             <p class="soft">
@@ -89,78 +87,85 @@ function UndoSummary({ positions, report }: { positions: string[]; report: UndoR
       {report.notes.map((note) => (
         <p class="soft">Note: {note}</p>
       ))}
-      {report.required_flag && (
-        <p>
-          To resolve the conflicts, run <code>{`quorlite undo ${positions.join(" ")} ${report.required_flag}`}</code>
-        </p>
-      )}
     </>
   );
 }
 
-export function UndoPanel({ positions }: { positions: string[] }) {
+/** Performs an undo, and saves the skipped rows and the new IDs, if there are any. */
+async function performUndo(path: string, onProgress: ProgressCallback): Promise<string> {
+  const details: string[] = [];
+  try {
+    const report = await runChange<UndoReport>(path, onProgress, (line) => details.push(`${line}\n`));
+    const changes = report.tables.map((table) => `${table.name}: ${describeChanges(table)}`);
+    const saved = details.length > 0 ? [`${DETAILS_FILE} lists the new IDs and the skipped rows.`] : [];
+    return ["The undo made these changes:", ...changes, ...report.warnings, ...saved].join("\n");
+  } finally {
+    if (details.length > 0) saveFile(details, DETAILS_FILE);
+    void readSchema();
+  }
+}
+
+export function UndoPanel({ positions, onStart }: { positions: string[]; onStart: () => void }) {
   const title = positions.length === 1 ? `Undo entry ${positions[0]}` : `Undo ${positions.length} entries`;
   const writes = positions.length === 1 ? "this write" : "these writes";
-  const [state, setState] = useState<UndoState>({ status: "running", progress: "Replaying the log…" });
-  const path = `/quorlite/undo?${new URLSearchParams({ entry: positions.join(",") })}`;
-  const hasUnmatched = state.status === "done" && state.report.unmatched_statements !== undefined;
-  const commitPath = hasUnmatched ? `${path}&confirm` : path;
-  const run = async (method: "GET" | "POST", signal?: AbortSignal) => {
-    const update = (next: UndoState) => signal?.aborted || setState(next);
-    try {
-      update({
-        status: "done",
-        report: await runTask<UndoReport>(method === "POST" ? commitPath : path, { method, signal }, (progress) =>
-          update({ status: "running", progress }),
-        ),
-      });
-    } catch (error) {
-      const isUnknown = method === "POST" && (!(error instanceof TaskError) || error.isOutcomeUnknown);
-      update({
-        status: "failed",
-        error: `${(error as Error).message}\n${isUnknown ? OUTCOME_UNKNOWN : "No changes were made."}`,
-      });
-    }
-  };
-  useEffect(() => {
-    const preview = new AbortController();
-    void run("GET", preview.signal);
-    return () => preview.abort();
-  }, [path]);
+  const [resolutions, setResolutions] = useState<string[]>([]);
+  const path = [`/quorlite/undo?${new URLSearchParams({ entry: positions.join(",") })}`, ...resolutions].join("&");
+  const { progress, error, result } = useTask<UndoReport>(useMemo(() => ({ path }), [path]));
   const confirmUndo = () => {
+    const hasUnmatched = result?.unmatched_statements !== undefined;
+    const commitPath = hasUnmatched ? `${path}&confirm` : path;
     confirmation.value = {
       title: `${title}?`,
       lines: [
         `This reverts the rows that ${writes} changed, and keeps all other writes.`,
-        "The undo is atomic, and is refused if a later write conflicts with it.",
+        resolutions.length > 0
+          ? `The undo is atomic. Your browser saves the new IDs and the skipped rows as ${DETAILS_FILE}.`
+          : "The undo is atomic, and is rejected if a later write conflicts with it.",
         ...(hasUnmatched ? ["It can bring back what the listed statements were meant to delete or change."] : []),
       ],
       request: { method: "POST", path: commitPath },
       confirmLabel: "Undo",
       kind: "danger",
-      permission: "load",
-      run: () => run("POST"),
+      run: async () => {
+        void startOperation(title, (report) => performUndo(commitPath, report));
+        onStart();
+      },
     };
   };
-  const isReady = state.status === "done" && state.report.index === null && !state.report.required_flag;
+  const toggle = (name: string) =>
+    setResolutions(resolutions.includes(name) ? resolutions.filter((other) => other !== name) : [...resolutions, name]);
+  const isOffered = (name: string) =>
+    resolutions.includes(name) ||
+    (name === "new_ids" ? result?.conflicts.some(({ kind }) => kind === "reused_id") : result?.required_flag);
   return (
     <section class="restore-point" aria-label="Undo">
       <h3>{title}</h3>
       <div role="status">
-        {state.status === "running" && <p class="soft">{state.progress}</p>}
-        {state.status === "done" && <UndoSummary positions={positions} report={state.report} />}
+        {progress && <p class="soft">{progress}</p>}
+        {result && <UndoSummary report={result} />}
       </div>
-      {isReady && !hasPermission("load") && <p class="soft">An undo requires the load permission.</p>}
-      {isReady && hasPermission("load") && (
+      {Object.entries(RESOLUTIONS).map(([name, label]) => (
+        <p hidden={!isOffered(name)}>
+          <label class="pick">
+            <input type="checkbox" checked={resolutions.includes(name)} onChange={() => toggle(name)} /> {label}
+          </label>
+        </p>
+      ))}
+      {result && !hasPermission("load") && <p class="soft">An undo requires the load permission.</p>}
+      {result && hasPermission("load") && (
         <p>
-          <button class="plain" onClick={confirmUndo}>
+          <button
+            class="plain"
+            disabled={result.required_flag !== null || isOperationRunning.value}
+            onClick={confirmUndo}
+          >
             Undo {writes}…
           </button>
         </p>
       )}
-      {state.status === "failed" && (
+      {error && (
         <p class="error" role="alert">
-          {state.error}
+          {error}
         </p>
       )}
     </section>

@@ -1,6 +1,8 @@
 // Uploads a file to restore the database from, and reports progress.
 
-import { apiUrl, authHeaders, hasOutcomeInBody } from "../api/request";
+import { apiUrl, commonHeaders, hasOutcomeInBody, toHttpError } from "../api/request";
+import { formatBytes, formatDuration } from "../format";
+import type { ProgressCallback } from "../ui/operations";
 
 export type FileKind = "SQLite file" | "SQL text";
 
@@ -34,44 +36,34 @@ async function readGzipHead(file: File): Promise<Uint8Array | undefined> {
   }
 }
 
-export interface Progress {
-  sent: number;
-  total: number;
-  /** The upload is complete, and the server is validating the file. */
-  isSent: boolean;
-}
-
 /** Picks the endpoint. A single-node cluster loads a SQLite file with /boot, which bypasses the Raft log. */
 export const uploadPath = (kind: FileKind, nodeCount: number): string =>
   kind === "SQLite file" && nodeCount === 1 ? "/boot" : "/db/load";
 
 /** Uses XMLHttpRequest, because `fetch` does not report upload progress. */
-export function uploadFile(
-  file: File,
-  kind: FileKind,
-  path: string,
-  onProgress: (progress: Progress) => void,
-  signal: AbortSignal,
-): Promise<void> {
+export function uploadFile(file: File, kind: FileKind, path: string, report: ProgressCallback): Promise<void> {
   return new Promise((resolve, reject) => {
     const request = new XMLHttpRequest();
     request.open("POST", apiUrl(path));
     request.setRequestHeader("content-type", kind === "SQLite file" ? "application/octet-stream" : "text/plain");
-    request.setRequestHeader("x-quorlite-console", "1");
-    for (const [name, value] of Object.entries(authHeaders())) request.setRequestHeader(name, value);
-    request.upload.onprogress = ({ loaded, total }) => onProgress({ sent: loaded, total, isSent: false });
-    request.upload.onload = () => onProgress({ sent: file.size, total: file.size, isSent: true });
+    for (const [name, value] of Object.entries(commonHeaders())) request.setRequestHeader(name, value);
+    const startedAt = Date.now();
+    request.upload.onprogress = ({ loaded, total }) => {
+      const secondsLeft = ((Date.now() - startedAt) * (total - loaded)) / loaded / 1000;
+      const text = `${formatBytes(loaded)} of ${formatBytes(total)}, about ${formatDuration(secondsLeft)} left`;
+      report({ text, fraction: loaded / total, cancel: loaded < total ? () => request.abort() : undefined });
+    };
+    request.upload.onload = () => report({ text: `Uploaded ${formatBytes(file.size)}. Validating…` });
     request.onerror = () =>
       reject(new Error("The connection to the node was lost. Check whether the data was restored before you retry."));
     request.onabort = () => reject(new Error("Upload canceled. The database was not changed."));
     request.onload = () => {
       const text = request.responseText.trim();
       if (!hasOutcomeInBody(request.status, request.getResponseHeader("content-type")))
-        return reject(new Error(text || `The node returned HTTP ${request.status}.`));
+        return reject(toHttpError(request.status, text));
       const error = firstError(text);
       return error ? reject(new Error(error)) : resolve();
     };
-    signal.addEventListener("abort", () => request.abort());
     request.send(file);
   });
 }

@@ -8,6 +8,9 @@ import { latestIndex, localId, leader, refreshNodes, type Member, members } from
 
 const JSON_TYPE = "application/json";
 
+/** Names the node that an operation is meant for. Any other node, e.g. behind a proxy, rejects the request. */
+const pathOnNode = (path: string, node: string): string => `${path}?${new URLSearchParams({ node })}`;
+
 /** Opens a confirmation dialog, and then sends exactly the request that the dialog showed. */
 function confirmAndSend(
   options: Omit<Confirmation, "run"> & { request: NonNullable<Confirmation["request"]> },
@@ -37,13 +40,12 @@ export function transferLeadership({ id }: Member): void {
       request: { method: "POST", path: "/leader?wait", type: JSON_TYPE, body: JSON.stringify({ id }) },
       confirmLabel: "Transfer leadership",
       kind: "main",
-      permission: "leader-ops",
     },
     `${id} is now the leader.`,
   );
 }
 
-/** Describes the cluster's fault tolerance after a node is removed. */
+/** Describes the cluster's fault tolerance after a node is removed or demoted. */
 function describeRemoval(removed: Member): string {
   if (!removed.voter) return "This node is a read replica, so the quorum is not affected.";
   const voters = members.value.filter((member) => member.voter && member.id !== removed.id);
@@ -69,9 +71,35 @@ export function removeNode(member: Member): void {
       request: { method: "DELETE", path: "/remove", type: JSON_TYPE, body: JSON.stringify({ id }) },
       confirmLabel: `Remove ${id}`,
       kind: "danger",
-      permission: "remove",
     },
     `Removed ${id}.`,
+  );
+}
+
+export function promoteNode({ id }: Member): void {
+  confirmAndSend(
+    {
+      title: `Promote ${id} to a voter?`,
+      lines: [`Once ${id} has caught up, it counts toward the quorum, and can become the leader.`],
+      request: { method: "POST", path: "/promote", type: JSON_TYPE, body: JSON.stringify({ id }) },
+      confirmLabel: `Promote ${id}`,
+      kind: "main",
+    },
+    `Promoted ${id}.`,
+  );
+}
+
+export function demoteNode(member: Member): void {
+  const { id } = member;
+  confirmAndSend(
+    {
+      title: `Demote ${id} to a read replica?`,
+      lines: [describeRemoval(member), `${id} keeps receiving all writes, but no longer votes.`],
+      request: { method: "POST", path: "/demote", type: JSON_TYPE, body: JSON.stringify({ id }) },
+      confirmLabel: `Demote ${id}`,
+      kind: "danger",
+    },
+    `Demoted ${id}.`,
   );
 }
 
@@ -86,7 +114,6 @@ export function checkConsistency(): void {
       request: { method: "POST", path: "/quorlite/verify" },
       confirmLabel: "Run check",
       kind: "main",
-      permission: "snapshot",
     },
     "Consistency check started.",
   );
@@ -101,29 +128,27 @@ export function compactLog(): void {
         "A follower that is further behind has to download the whole database.",
         "This does not create a backup. Nodes also compact their logs automatically.",
       ],
-      request: { method: "POST", path: "/snapshot" },
+      request: { method: "POST", path: pathOnNode("/snapshot", localId.value) },
       confirmLabel: "Compact log",
       kind: "main",
-      permission: "snapshot",
     },
     `Compacted the log on ${localId.value}.`,
   );
 }
 
-export function resyncNode(): void {
+export function resyncNode({ id }: Member): void {
   confirmAndSend(
     {
-      title: `Resync ${localId.value}?`,
+      title: `Resync ${id}?`,
       lines: [
-        `${localId.value} stops serving requests until it has downloaded the database from ${leader.value}.`,
+        `${id} stops serving requests until it has downloaded the database from ${leader.value}.`,
         "Use this if you know that this node's data is corrupt or has diverged.",
         "Even if it is intact, the backups that it has taken as the leader become suspect, so an undo cannot use them.",
       ],
-      request: { method: "POST", path: "/quorlite/resync" },
+      request: { method: "POST", path: pathOnNode("/quorlite/resync", id) },
       confirmLabel: "Resync",
       kind: "danger",
-      permission: "load",
     },
-    `${localId.value} is resyncing.`,
+    `${id} is resyncing.`,
   );
 }

@@ -12,6 +12,8 @@ export interface HealthSummary {
   text: string;
   /** Whether to append links to the consoles of the other nodes. */
   showOtherConsoles?: boolean;
+  /** The page of the console that helps with the problem. */
+  page?: string;
   /** The less serious problems, which the Cluster page lists below the headline. */
   otherProblems?: HealthSummary[];
   /** While a node is down, how many more voters can fail. */
@@ -35,7 +37,7 @@ export const LAG_THRESHOLD_ENTRIES = 1000;
 
 const NUMBERS = ["zero", "one", "two", "three", "four"];
 
-const isVoter = (member: Member): boolean => member.voter || member.catching_up === true;
+export const isVoter = (member: Member): boolean => member.voter || member.catching_up === true;
 
 /** Converts a duration string from the server, such as `1m2.5s` or `350ms`, to seconds. */
 export function parseDurationSeconds(text: string): number {
@@ -65,7 +67,13 @@ export function describeJob(job: Job): string {
 }
 
 export function assessHealth(cluster: ClusterState): HealthSummary {
-  return checkConnection(cluster) ?? checkPermission(cluster) ?? checkProblems(cluster) ?? describeHealthy(cluster);
+  return (
+    checkConnection(cluster) ??
+    checkPermission(cluster) ??
+    checkRemoval(cluster) ??
+    checkProblems(cluster) ??
+    describeHealthy(cluster)
+  );
 }
 
 function checkProblems({ problems, members }: ClusterState): HealthSummary | undefined {
@@ -76,13 +84,20 @@ function checkProblems({ problems, members }: ClusterState): HealthSummary | und
 
 function checkConnection({ offlineSince, localId }: ClusterState): HealthSummary | undefined {
   if (offlineSince === null) return undefined;
-  const text = `The connection was lost at ${formatTime(offlineSince)}. Showing the last known state, and retrying every 2 s.`;
+  const text = `The node has not responded since ${formatTime(offlineSince)}, so the data on this page is stale. Retrying…`;
   return {
     level: "critical",
     title: `The console cannot reach ${localId || "the node"}.`,
     text,
     showOtherConsoles: true,
   };
+}
+
+/** A removed node also reports that it has no leader, although the cluster that it has left may be healthy. */
+function checkRemoval({ problems, localId }: ClusterState): HealthSummary | undefined {
+  const removal = problems.find(({ name, node }) => name === "node_removed" && node === localId);
+  if (!removal) return undefined;
+  return { ...describeGroup([removal]), title: `${localId} was removed from the cluster.`, showOtherConsoles: true };
 }
 
 function checkPermission({ isStatusDenied }: ClusterState): HealthSummary | undefined {
@@ -109,7 +124,7 @@ export function describeProblems(problems: Problem[]): HealthSummary | undefined
 type ProblemGroup = [Problem, ...Problem[]];
 
 function describeGroup(group: ProblemGroup): HealthSummary {
-  const [{ severity, summary, description, remedy }] = group;
+  const [{ name, severity, summary, description, remedy }] = group;
   const nodes = formatList([...new Set(group.map((problem) => problem.node))].sort());
   const hasOneCause = group.every((problem) => problem.description === description);
   const details = hasOneCause
@@ -119,6 +134,11 @@ function describeGroup(group: ProblemGroup): HealthSummary {
     level: severity === "critical" ? "critical" : "warn",
     title: `${nodes}: ${summary}.`,
     text: `Details: ${details}. Remedy: ${remedy}.`,
+    page: /^(backup|archive)_/.test(name)
+      ? "backup"
+      : /^(write_lock_held|long_write|read_stuck)$/.test(name)
+        ? "query"
+        : "cluster",
   };
 }
 

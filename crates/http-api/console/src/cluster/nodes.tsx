@@ -4,15 +4,15 @@
 // A row shows only the state of a failed node. The headline explains the cause and the remedy.
 
 import { formatCount, formatDuration, formatLatency } from "../format";
+import { hasPermission } from "../login/user";
 import { Dots, MenuButton } from "../ui/menu";
-import { compactLog, transferLeadership, removeNode, resyncNode } from "./actions";
-import { LAG_THRESHOLD_ENTRIES } from "./health";
+import { compactLog, demoteNode, promoteNode, transferLeadership, removeNode, resyncNode } from "./actions";
+import { isVoter, LAG_THRESHOLD_ENTRIES } from "./health";
 import {
   lagOf,
   latestIndex,
   localId,
   leader,
-  hasPermission,
   type Member,
   members,
   offlineSince,
@@ -80,7 +80,13 @@ function nodeActions(member: Member) {
       ? [{ name: "Compact log…", run: compactLog }]
       : []),
     ...(member.id === localId.value && !member.leader && hasPermission("load")
-      ? [{ name: "Resync…", red: true, run: resyncNode }]
+      ? [{ name: "Resync…", red: true, run: () => resyncNode(member) }]
+      : []),
+    ...(leader.value && !isVoter(member) && hasPermission("promote")
+      ? [{ name: "Promote to voter…", run: () => promoteNode(member) }]
+      : []),
+    ...(leader.value && isVoter(member) && members.value.filter(isVoter).length > 1 && hasPermission("demote")
+      ? [{ name: "Demote to read replica…", run: () => demoteNode(member) }]
       : []),
     ...(hasPermission("remove") && leader.value ? [{ name: "Remove…", red: true, run: () => removeNode(member) }] : []),
   ];

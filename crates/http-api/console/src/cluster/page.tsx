@@ -1,28 +1,24 @@
 // The Cluster page, which is also the home page: the health headline, the node table and the charts.
 
 import { useState } from "preact/hooks";
-import { Chart } from "../ui/chart";
+import { hasPermission } from "../login/user";
 import { copyToClipboard } from "../ui/copy";
 import { Message } from "../ui/message";
-import { formatBytes, formatCount, formatDuration } from "../format";
+import { formatBytes, formatDuration } from "../format";
 import { checkConsistency } from "./actions";
 import { describeLastBackup } from "./backups";
+import { Charts } from "./charts";
 import { parseDurationSeconds, assessHealth, describeJob, type HealthSummary } from "./health";
 import { consoleUrl, NodeTable } from "./nodes";
-import { type Point, averageStages } from "./points";
 import {
   lagOf,
   localId,
   isStatusDenied,
-  isLeader,
+  isRemoved,
   isReplica,
   leader,
-  hasPermission,
   members,
-  metrics,
-  earlierMetrics,
   offlineSince,
-  points,
   problems,
   status,
   catchUpSeconds,
@@ -61,11 +57,17 @@ export function OtherConsoles() {
   );
 }
 
+/** Links to the page that helps with a problem, unless that page is open. */
+export function PageLink({ page }: { page: string | undefined }) {
+  if (!page || (location.hash || "#cluster") === `#${page}`) return null;
+  return <a href={`#${page}`}>Open the {page} page.</a>;
+}
+
 /** Lists the less serious problems below a headline. */
 export function OtherProblems({ health }: { health: HealthSummary }) {
-  return health.otherProblems?.map(({ level, title, text }) => (
+  return health.otherProblems?.map(({ level, title, text, page }) => (
     <p>
-      <b class={level}>{title}</b> <Message text={text} />
+      <b class={level}>{title}</b> <Message text={text} /> <PageLink page={page} />
     </p>
   ));
 }
@@ -84,7 +86,7 @@ function BackupAndDisk() {
 
 function Headline() {
   const health = currentHealth();
-  const isOpen = status.value?.store.open && !offlineSince.value;
+  const isOpen = status.value?.store.open && !offlineSince.value && !isRemoved.value;
   const joinCommand = `quorlited -node-id n2 -join ${status.value?.store.addr} data2`;
   const isSingleNode = members.value.length === 1 && !health.level;
   return (
@@ -92,7 +94,7 @@ function Headline() {
       <div role="status">
         <h1>{health.title}</h1>
         <p>
-          <Message text={health.text} />
+          <Message text={health.text} /> <PageLink page={health.page} />
           {health.showOtherConsoles && <OtherConsoles />}
         </p>
         {health.faultTolerance && <p>{health.faultTolerance}</p>}
@@ -113,133 +115,6 @@ function Headline() {
           </button>
         </div>
       )}
-    </div>
-  );
-}
-
-const formatDecimal = (value: number): string => (value < 10 ? value.toFixed(1) : formatCount(value));
-
-/** Picks one unit, MB or GB, for a whole chart, based on its largest value. */
-function byteUnit(maxBytes: number): { unit: string; format: (value: number) => string } {
-  const [unit, size] = maxBytes >= 1e9 ? ["GB", 1e9] : ["MB", 1e6];
-  return {
-    unit: unit as string,
-    format: (value) =>
-      (value / (size as number)).toFixed(maxBytes / (size as number) < 100 ? (unit === "GB" ? 2 : 1) : 0),
-  };
-}
-
-function Charts() {
-  const all = points.value;
-  const series = (value: (point: Point) => number) => all.map(value);
-  const maxOf = (...values: ((point: Point) => number)[]) =>
-    Math.max(0, ...all.flatMap((point) => values.map((value) => value(point))).filter((value) => value > 0));
-  const followers = [...new Set(all.flatMap((point) => Object.keys(point.lag)))].sort();
-  const disk = byteUnit(
-    maxOf(
-      (point) => point.database,
-      (point) => point.log,
-    ),
-  );
-  const memory = byteUnit(maxOf((point) => point.memory));
-  const leaderNode = members.value.find((member) => member.leader);
-  const leaderOnlyNote = isLeader.value ? null : leaderNode ? (
-    <>
-      Measured on <a href={consoleUrl(leaderNode)}>the leader</a>
-    </>
-  ) : (
-    "Measured on the leader"
-  );
-  return (
-    <div class="charts">
-      <Chart title="Writes" unit="/s" lines={[{ points: series((point) => point.writes) }]} minScale={10} />
-      <Chart title="Reads" unit="/s" lines={[{ points: series((point) => point.reads) }]} minScale={10} />
-      <Chart
-        title="Write latency"
-        unit="ms"
-        lines={[
-          { name: "p50", points: series((point) => point.p50) },
-          { name: "p99", points: series((point) => point.p99) },
-        ]}
-        format={formatDecimal}
-        minScale={5}
-        placeholder={leaderOnlyNote}
-      />
-      <Chart
-        title="Transactions"
-        unit="/s"
-        lines={[
-          { name: "commits", points: series((point) => point.commits) },
-          { name: "conflicts", points: series((point) => point.conflicts) },
-        ]}
-        format={formatDecimal}
-        minScale={10}
-      />
-      <Chart
-        title="Write lock utilization"
-        unit="%"
-        lines={[{ points: series((point) => point.lockHeld) }]}
-        fixedScale={100}
-        placeholder={leaderOnlyNote}
-      />
-      <Chart
-        title="Waiting for the lock"
-        unit="writers"
-        lines={[{ points: series((point) => point.lockWaiters) }]}
-        format={formatDecimal}
-        placeholder={leaderOnlyNote}
-      />
-      <Chart
-        title="Replication lag"
-        unit="entries"
-        lines={(followers.length ? followers : [""]).map((name) => ({
-          name: name || localId.value,
-          points: series((point) => point.lag[name] ?? NaN),
-        }))}
-        minScale={100}
-      />
-      <Chart
-        title="Disk"
-        unit={disk.unit}
-        lines={[
-          { name: "log", points: series((point) => point.log) },
-          { name: "database", points: series((point) => point.database) },
-        ]}
-        format={disk.format}
-        minScale={1e6}
-      />
-      <Chart
-        title="Memory"
-        unit={memory.unit}
-        lines={[{ points: series((point) => point.memory) }]}
-        format={memory.format}
-        minScale={1e6}
-      />
-    </div>
-  );
-}
-
-function WriteStages() {
-  const [before, latest] = [earlierMetrics.value, metrics.value];
-  // Only the leader measures all stages of a write.
-  const averages = isLeader.value && before && latest && before !== latest ? averageStages(before, latest) : [];
-  const totalMs = averages.reduce((sum, stage) => sum + stage.ms, 0);
-  if (totalMs === 0) return null;
-  const formatStageMs = (ms: number) => (ms < 10 ? ms.toFixed(2) : formatCount(ms));
-  return (
-    <div class="stages">
-      <h2>An average write takes {formatStageMs(totalMs)} ms</h2>
-      <ol>
-        {averages.map((stage, i) => (
-          <li
-            class={`s${i} ${stage.ms < totalMs * 0.08 ? "small" : ""}`}
-            style={{ flex: `${stage.ms / totalMs} 0 0` }}
-            title={`${formatStageMs(stage.ms)} ms ${stage.name}`}
-          >
-            <b>{formatStageMs(stage.ms)}</b> {stage.name}
-          </li>
-        ))}
-      </ol>
     </div>
   );
 }
@@ -343,7 +218,7 @@ export function ClusterPage() {
       <Headline />
       {current?.store.open && (
         <>
-          <NodeTable />
+          {!isRemoved.value && <NodeTable />}
           <div class="part">
             <h2>{localId.value}</h2>
             <span class="soft">
@@ -353,7 +228,6 @@ export function ClusterPage() {
             </span>
           </div>
           <Charts />
-          <WriteStages />
           <StatusDetails />
         </>
       )}

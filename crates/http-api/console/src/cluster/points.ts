@@ -1,110 +1,99 @@
-// Converts /metrics scrapes to chart data: one point every 3 seconds, for 15 minutes.
+// Converts the samples of `/metrics/samples` to chart data.
 
-import { familySamples, labelValue, type Metrics, quantile } from "../api/metrics";
+export interface Sample {
+  timestamp: string;
+  /** The readings by group and name. */
+  values: Record<string, Record<string, number | string>>;
+}
 
-export const STEP_S = 3;
-export const POINTS_MAX = 300;
+/** For each node, the Unix time in milliseconds and the total number of reads at each of its samples. */
+export type ReadCounts = Record<string, [number, number][]>;
 
-/** Latency quantiles are computed over a window of this many steps. */
-const LATENCY_WINDOW_STEPS = 5;
+/** The time between two consecutive samples of a node that was up. */
+export interface Interval {
+  before: Sample;
+  after: Sample;
+}
 
-/** The values of all charts at one time. NaN means that a value was not measured. */
+/** A time in a chart. Without an interval, the node was down. */
 export interface Point {
-  writes: number;
-  reads: number;
-  p50: number;
-  p99: number;
-  /** The percentage of the time for which a transaction held the write lock. */
-  lockHeld: number;
-  /** The average number of writers that waited for the write lock. */
-  lockWaiters: number;
-  commits: number;
-  conflicts: number;
-  lag: Record<string, number>;
-  log: number;
-  database: number;
-  memory: number;
+  atMs: number;
+  interval?: Interval;
 }
 
-const sum = (metrics: Metrics, name: string): number =>
-  [...familySamples(metrics, name)].reduce((all, [, value]) => all + value, 0);
+const timeOf = (sample: Sample): number => Date.parse(sample.timestamp);
 
-/** Computes the point for the last of `samples`. Each sample stores its Unix time in seconds under the key `at`. */
-export function computePoint(samples: Metrics[]): Point {
-  const now = samples.at(-1);
-  const before = samples.at(-2);
-  const earlier = samples.at(-1 - LATENCY_WINDOW_STEPS) ?? samples[0];
-  const empty = {
-    writes: NaN,
-    reads: NaN,
-    p50: NaN,
-    p99: NaN,
-    lockHeld: NaN,
-    lockWaiters: NaN,
-    commits: NaN,
-    conflicts: NaN,
-    lag: {},
-    log: NaN,
-    database: NaN,
-    memory: NaN,
-  };
-  if (!now) return empty;
-  const timeOf = (metrics?: Metrics) => metrics?.get("at") ?? 0;
-  // The page's first scrape can immediately follow the last sample in the node's history. That interval is too short
-  // for a meaningful rate, so use the previous interval instead.
-  const [to, from] = before && timeOf(now) - timeOf(before) < STEP_S / 2 ? [before, samples.at(-3)] : [now, before];
-  // A counter that decreased was reset by a restart.
-  const rate = (name: string) => {
-    const increase = from ? sum(to, name) - sum(from, name) : NaN;
-    return increase < 0 ? NaN : increase / (timeOf(to) - timeOf(from));
-  };
-  const latency = (fraction: number) =>
-    earlier && earlier !== now ? quantile(fraction, earlier, now, "quorlite_write_duration_seconds") * 1000 : NaN;
-  const isLeader = now.get("quorlite_raft_is_leader") === 1;
-  const applyLag = (now.get("quorlite_raft_committed_index") ?? NaN) - (now.get("quorlite_raft_applied_index") ?? NaN);
-  const followers = [...familySamples(now, "quorlite_raft_follower_lag_entries")].filter(
-    ([, lag]) => !Number.isNaN(lag),
-  );
-  return {
-    writes: rate("quorlite_applied_entries_total"),
-    reads: rate("quorlite_reads_total"),
-    p50: isLeader ? latency(0.5) : NaN,
-    p99: isLeader ? latency(0.99) : NaN,
-    // The page's clock times the scrapes, so their jitter can push the rate above 1.
-    lockHeld: isLeader ? Math.min(1, rate("quorlite_write_lock_held_seconds_total")) * 100 : NaN,
-    lockWaiters: isLeader ? rate("quorlite_write_lock_wait_seconds_total") : NaN,
-    commits: rate('quorlite_transactions_total{outcome="committed"}'),
-    conflicts: rate('quorlite_transactions_total{outcome="conflict"}'),
-    lag: isLeader
-      ? Object.fromEntries(followers.map(([labels, value]) => [labelValue(labels, "follower"), value]))
-      : { "": applyLag },
-    log: now.get("quorlite_log_bytes") ?? NaN,
-    database: (now.get("quorlite_database_bytes") ?? NaN) + (now.get("quorlite_wal_bytes") ?? 0),
-    memory: now.get("process_resident_memory_bytes") ?? NaN,
-  };
+/** A node keeps a sample every 10 seconds for about half an hour, and an older one every 2 minutes. */
+const distanceMaxMs = (atMs: number, nowMs: number): number => (nowMs - atMs < 25 * 60_000 ? 25_000 : 150_000);
+
+/** Returns a reading such as `store.files.wal_size`, or NaN if the sample does not have it. */
+export function read(sample: Sample, name: string): number {
+  const dot = name.lastIndexOf(".");
+  return Number(sample.values[name.slice(0, dot)]?.[name.slice(dot + 1)]);
 }
 
-export interface Stage {
-  name: string;
-  ms: number;
+export const increase = ({ before, after }: Interval, name: string): number => read(after, name) - read(before, name);
+
+/** Returns the increase of a counter per second. */
+export const rate = (interval: Interval, name: string): number =>
+  (increase(interval, name) * 1000) / (timeOf(interval.after) - timeOf(interval.before));
+
+export function toPoints(samples: Sample[], nowMs: number): Point[] {
+  return samples.map((after, position) => {
+    const [before, atMs] = [samples[position - 1], timeOf(after)];
+    if (!before) return { atMs };
+    const distanceMs = atMs - timeOf(before);
+    const hasRestarted =
+      read(after, "process.uptime") < distanceMs - 1000 || increase({ before, after }, "process.uptime") < 0;
+    return hasRestarted || distanceMs > distanceMaxMs(timeOf(before), nowMs)
+      ? { atMs }
+      : { atMs, interval: { before, after } };
+  });
 }
 
-const STAGES: [string, string][] = [
-  ["queue", "queue"],
-  ["flush", "local fsync"],
-  ["replicate", "replication to a quorum"],
-  ["apply", "SQL execution"],
-  ["reply", "response"],
-];
+/** Returns the reads per second of all nodes that were up at `atMs`. The nodes take their samples at different times. */
+export function sumReadRates(reads: ReadCounts, atMs: number, nowMs: number): number {
+  let sum = 0;
+  for (const counts of Object.values(reads)) {
+    const position = counts.findLastIndex(([timeMs]) => timeMs <= atMs);
+    const [before, after] = [counts[position - 1], counts[position]];
+    if (!before || !after || after[1] < before[1]) continue;
+    const isUp = Math.max(after[0] - before[0], atMs - after[0]) <= distanceMaxMs(before[0], nowMs);
+    if (isUp) sum += ((after[1] - before[1]) * 1000) / (after[0] - before[0]);
+  }
+  return sum;
+}
 
-/** Returns the average duration of each write stage between two scrapes, in pipeline order. */
-export function averageStages(before: Metrics, now: Metrics): Stage[] {
-  const name = "quorlite_write_stage_duration_seconds";
-  return STAGES.flatMap(([stage, description]) => {
-    const labels = `{stage="${stage}"}`;
-    const increase = (suffix: string) =>
-      (now.get(`${name}_${suffix}${labels}`) ?? 0) - (before.get(`${name}_${suffix}${labels}`) ?? 0);
-    const [total, count] = [increase("sum"), increase("count")];
-    return count > 0 ? [{ name: description, ms: (total / count) * 1000 }] : [];
+/**
+ * Estimates a quantile of the write latency in milliseconds. Like Prometheus's `histogram_quantile`, it interpolates
+ * linearly within a bucket. Returns NaN if there were no writes.
+ */
+export function latencyQuantile(interval: Interval, fraction: number): number {
+  const rank = increase(interval, "write_latency.all") * fraction;
+  if (!(rank > 0)) return NaN;
+  // A bucket has a name such as `le_500us`.
+  const boundsUs = Object.keys(interval.after.values.write_latency ?? {}).flatMap((name) => name.match(/\d+/) ?? []);
+  let [lowerUs, countBelow] = [0, 0];
+  for (const boundUs of boundsUs.map(Number).sort((a, b) => a - b)) {
+    const count = increase(interval, `write_latency.le_${boundUs}us`);
+    if (count >= rank) return (lowerUs + ((boundUs - lowerUs) * (rank - countBelow)) / (count - countBelow)) / 1000;
+    [lowerUs, countBelow] = [boundUs, count];
+  }
+  return lowerUs / 1000;
+}
+
+const STAGES = {
+  queue: "queue",
+  flush: "local fsync",
+  replicate: "replication to a quorum",
+  apply: "SQL execution",
+  reply: "response",
+};
+
+/** Returns the average duration of each write stage, in pipeline order. */
+export function averageStages(interval: Interval): { name: string; ms: number }[] {
+  return Object.entries(STAGES).flatMap(([stage, name]) => {
+    const count = increase(interval, `write_stages.${stage}_count`);
+    return count > 0 ? [{ name, ms: increase(interval, `write_stages.${stage}_time`) / count }] : [];
   });
 }

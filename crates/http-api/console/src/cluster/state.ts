@@ -1,11 +1,9 @@
-// Cluster state shared by all pages. It is polled from /status, /nodes, /quorlite/problems and /metrics while the tab
-// is visible.
+// Cluster state shared by all pages. It is polled from /status, /nodes and /quorlite/problems while the tab is visible.
 
-import { computed, signal, untracked } from "@preact/signals";
-import { type Metrics, parseMetrics } from "../api/metrics";
-import { sendRequest, credentials, fetchJson, HttpError, NetworkError } from "../api/request";
-import { readHistory } from "./history";
-import { type Point, POINTS_MAX, computePoint, STEP_S } from "./points";
+import { computed, effect, signal, untracked } from "@preact/signals";
+import { startPolling, withPollTimeout } from "../api/poll";
+import { fetchJson, HttpError } from "../api/request";
+import { currentUser, hasPermission, loginPrompt, refreshUser } from "../login/user";
 
 /** A cluster member, as reported by `/nodes`. */
 export interface Member {
@@ -76,7 +74,7 @@ export interface Status {
     };
     jobs?: Job[];
     disk?: { free: number } | null;
-    sqlite3?: Record<string, unknown>;
+    sqlite3?: { db_size?: number; wal_size?: number };
   };
   auto_backups?: Record<string, unknown>;
   last_backup_time?: string;
@@ -97,25 +95,28 @@ export interface Verification {
   age_seconds: number;
 }
 
-/** The authenticated user and their permissions. */
-export interface CurrentUser {
-  user: string | null;
-  permissions: string[];
-}
-
 export const status = signal<Status | null>(null);
 export const members = signal<Member[]>([]);
 /** The problems of all nodes, the most serious first. */
 export const problems = signal<Problem[]>([]);
-export const metrics = signal<Metrics | null>(null);
-/** An earlier scrape, up to a minute old. */
-export const earlierMetrics = signal<Metrics | null>(null);
-export const points = signal<Point[]>([]);
-export const currentUser = signal<CurrentUser>({ user: null, permissions: ["all"] });
-/** The user does not have the `status` permission, so polling is disabled. */
-export const isStatusDenied = signal(false);
-/** The time when the node that served this page became unreachable, or null while it is reachable. */
-export const offlineSince = signal<number | null>(null);
+export const isStatusDenied = computed(() => currentUser.value !== null && !hasPermission("status"));
+
+/** For each poll that has failed or is overdue, the time since which it has not succeeded. */
+const stalledPolls = signal<Record<string, number>>({});
+
+/** The time when the node that served this page stopped responding, or null while it responds. */
+export const offlineSince = computed(() => Object.values(stalledPolls.value).sort()[0] ?? null);
+
+/** How far the node's clock is ahead of the browser's. */
+let clockOffsetMs = 0;
+
+/** Returns the time on the node's clock, from which ages are computed, because the browser's clock may be wrong. */
+export const nodeNow = (): number => Date.now() + clockOffsetMs;
+
+export const databaseBytes = computed(() => {
+  const { db_size = 0, wal_size = 0 } = status.value?.store.sqlite3 ?? {};
+  return db_size + wal_size;
+});
 
 /** The lag of each node over the last 30 seconds. */
 export const lagHistory = new Map<string, { at: number; behind: number }[]>();
@@ -137,11 +138,10 @@ export const isLeaderless = computed(() => status.value !== null && leader.value
 
 export const hasProblem = (name: string): boolean => problems.value.some((problem) => problem.name === name);
 
-export const hasPermission = (permission: string): boolean =>
-  currentUser.value.permissions.some((granted) => granted === "all" || granted === permission);
-
-const RETRY_INTERVAL_MS = 2000;
-const NODES_INTERVAL_MS = 5000;
+/** Whether the node that serves this console has been removed from its cluster. */
+export const isRemoved = computed(() =>
+  problems.value.some(({ name, node }) => name === "node_removed" && node === localId.value),
+);
 
 /** The highest committed log index that any reachable node reports. */
 export const latestIndex = computed(() =>
@@ -160,9 +160,7 @@ export function stoppedState(member: Member): "quarantined" | "blocked" | undefi
 /** Returns a node's replication lag in entries, or undefined if it is unknown. */
 export function lagOf(member: Member): number | undefined {
   if (member.leader && member.reachable && !member.blocked_index) return 0;
-  const lag = metrics.value?.get(`quorlite_raft_follower_lag_entries{follower="${member.id}"}`);
-  const applyLag = member.applied_index && latestIndex.value - member.applied_index;
-  return stoppedState(member) || Number.isNaN(lag) ? applyLag : (lag ?? applyLag);
+  return member.applied_index && latestIndex.value - member.applied_index;
 }
 
 function updateMembers(nodes: Member[]): void {
@@ -186,99 +184,66 @@ export function catchUpSeconds(id: string): number | undefined {
   return perSecond > 0 ? last.behind / perSecond : undefined;
 }
 
-async function pollNodes(): Promise<void> {
+async function pollNodes(signal?: AbortSignal): Promise<void> {
   const [response, nodeStatus, report] = await Promise.all([
-    fetchJson<{ nodes: Member[] }>("/nodes?nonvoters&ver=2&timeout=2s").catch((error: unknown) => {
+    fetchJson<{ nodes: Member[] }>("/nodes?nonvoters&ver=2&timeout=2s", { signal }).catch((error: unknown) => {
       // The store is not open yet, which /status reports as well.
       if (error instanceof HttpError && error.status === 503) return { nodes: [] };
       throw error;
     }),
-    fetchJson<Status>("/status"),
-    fetchJson<{ problems: Problem[] }>("/quorlite/problems?timeout=2s"),
+    fetchJson<Status>("/status", { signal }).then((nodeStatus) => {
+      clockOffsetMs = Date.parse(nodeStatus.node.current_time) - Date.now();
+      return nodeStatus;
+    }),
+    fetchJson<{ problems: Problem[] }>("/quorlite/problems?timeout=2s", { signal }),
   ]);
   problems.value = report.problems;
   status.value = nodeStatus;
   updateMembers(response.nodes);
 }
 
-const recentSamples: Metrics[] = [];
-const STAGE_METRIC = 'quorlite_write_stage_duration_seconds_count{stage="apply"}';
-const SAMPLES_MAX = 60 / STEP_S + 1;
-
-async function pollMetrics(): Promise<void> {
-  const scrape = parseMetrics(await (await sendRequest("/metrics")).text());
-  scrape.set("at", Date.now() / 1000);
-  metrics.value = scrape;
-  points.value = [...points.value, addSample(scrape)].slice(-POINTS_MAX);
-  // The node's history does not include the write stages, so find the oldest scrape that does.
-  earlierMetrics.value = recentSamples.find((scrape) => scrape.has(STAGE_METRIC)) ?? null;
-}
-
-function addSample(scrape: Metrics): Point {
-  recentSamples.push(scrape);
-  if (recentSamples.length > SAMPLES_MAX) recentSamples.shift();
-  return computePoint(recentSamples);
-}
-
-/** Records missed polls as a gap in the charts. */
-function addGap(steps: number): void {
-  recentSamples.length = 0;
-  const gap = Array.from({ length: Math.min(POINTS_MAX, steps) }, () => computePoint([]));
-  points.value = [...points.value, ...gap].slice(-POINTS_MAX);
-}
-
-/**
- * Calls `poll` every `intervalMs`, and more often while the node is unreachable. Polling pauses while the tab is
- * hidden.
- */
-function pollEvery(intervalMs: number, poll: () => Promise<void>, onMissed: (steps: number) => void = () => {}): void {
-  let timer = 0;
-  let last = Date.now();
-  const step = async () => {
-    const missedSteps = Math.round((Date.now() - last) / intervalMs) - 1;
-    if (missedSteps > 0) onMissed(missedSteps);
-    last = Date.now();
-    try {
-      await poll();
-      offlineSince.value = null;
-    } catch (error) {
-      if (error instanceof NetworkError) offlineSince.value ??= Date.now();
-      if (error instanceof HttpError && error.status === 401) isStatusDenied.value = true;
-    }
-    scheduleNext();
-  };
-  const scheduleNext = () => {
-    clearTimeout(timer);
-    if (document.hidden || isStatusDenied.value) return;
-    timer = setTimeout(step, offlineSince.value ? Math.min(intervalMs, RETRY_INTERVAL_MS) : intervalMs);
-  };
-  const pollNow = () => {
-    clearTimeout(timer);
-    if (!document.hidden && !isStatusDenied.value) void step();
-  };
-  document.addEventListener("visibilitychange", pollNow);
-  // Resume polling when new credentials grant the `status` permission.
-  isStatusDenied.subscribe(() => untracked(pollNow));
-}
-
 /** Refreshes the node list immediately, e.g. after a cluster operation. */
 export const refreshNodes = (): Promise<void> => pollNodes().catch(() => {});
 
-async function loadCurrentUser(): Promise<void> {
-  currentUser.value = await fetchJson<CurrentUser>("/quorlite/me").catch((error: unknown) => {
-    // Discard invalid override credentials, so that the browser's credentials apply again.
-    if (error instanceof HttpError && error.status === 401) credentials.value = null;
-    return currentUser.value;
-  });
-  isStatusDenied.value = !hasPermission("status");
+/** Polls, and marks the page as stale while the polls fail, or take longer than `overdueMs`. */
+function startWatchedPolling(
+  name: string,
+  { intervalMs, overdueMs }: { intervalMs: number; overdueMs: number },
+  poll: (signal: AbortSignal) => Promise<void>,
+): () => void {
+  const clearStall = () => {
+    const { [name]: since, ...others } = stalledPolls.peek();
+    if (since) stalledPolls.value = others;
+  };
+  const watchPoll = async (stopped: AbortSignal) => {
+    const startedAt = Date.now();
+    const recordStall = () => {
+      if (!stopped.aborted) stalledPolls.value = { [name]: startedAt, ...stalledPolls.value };
+    };
+    const timer = setTimeout(recordStall, overdueMs);
+    await poll(withPollTimeout(stopped)).then(clearStall, (error: unknown) => {
+      // The next poll of the user reports a revoked permission.
+      if (!(error instanceof HttpError && error.status === 401)) recordStall();
+    });
+    clearTimeout(timer);
+  };
+  const stop = untracked(() => startPolling(intervalMs, watchPoll));
+  return () => {
+    stop();
+    clearStall();
+  };
 }
 
-export async function startPolling(): Promise<void> {
-  await loadCurrentUser();
-  const history = isStatusDenied.value ? null : await readHistory().catch(() => null);
-  points.value = history?.points ?? [];
-  recentSamples.push(...(history?.newest ?? []));
-  pollEvery(NODES_INTERVAL_MS, pollNodes);
-  pollEvery(STEP_S * 1000, pollMetrics, addGap);
-  credentials.subscribe((override) => void (override && loadCurrentUser()));
+export function watchCluster(): void {
+  // The node needs no other node for this poll, so it reveals within five seconds that the node hangs.
+  const userTiming = { intervalMs: 1500, overdueMs: 3000 };
+  effect(() => (loginPrompt.value ? undefined : startWatchedPolling("user", userTiming, refreshUser)));
+  const mayPollNodes = computed(() => !loginPrompt.value && hasPermission("status"));
+  effect(() => {
+    if (mayPollNodes.value) return startWatchedPolling("nodes", { intervalMs: 3000, overdueMs: 8000 }, pollNodes);
+    status.value = null;
+    members.value = [];
+    problems.value = [];
+    return undefined;
+  });
 }

@@ -1,5 +1,5 @@
 // Reads a table one page at a time. It uses keyset pagination instead of OFFSET, so the last page is as fast as the
-// first.
+// first. Only a view or a virtual table, which has no key, needs OFFSET.
 
 import { signal } from "@preact/signals";
 import { type Cell, NumberLiteral } from "../api/rows";
@@ -19,13 +19,17 @@ export interface Row {
 }
 
 export interface Page {
+  /** The table as it was when the page was read. The cells are in the order of its columns. */
+  table: Table;
+  /** The number of rows before this page. */
+  offset: number;
   rows: Row[];
   hasNewer: boolean;
   hasOlder: boolean;
 }
 
-/** The key where a page starts, and the direction to read in. Null selects the newest rows. */
-export type PageCursor = { key: Cell[]; direction: "older" | "newer" } | null;
+/** The key and the offset where a page starts, and the direction to read in. Null selects the newest rows. */
+export type PageCursor = { key: Cell[]; offset: number; direction: "older" | "newer" } | null;
 
 /** Returns an alias for the rowid that no column shadows. */
 const rowidAlias = (table: Table): string =>
@@ -61,7 +65,8 @@ export function bindValue(value: Cell, values: Cell[]): string {
 export async function readPage(table: Table, filter: string, cursor: PageCursor, level: Level): Promise<Page> {
   const key = rowKeyColumns(table);
   const columns = table.columns.map((column) => quoteIdentifier(column.name));
-  const isAscending = cursor?.direction === "newer";
+  const offset = cursor?.offset ?? 0;
+  const isAscending = key.length > 0 && cursor?.direction === "newer";
   const values: Cell[] = [];
   const conditions = filter.trim() ? [`(${filter}\n)`] : [];
   const rowValue = (terms: string[]) => (terms.length === 1 ? terms[0] : `(${terms.join(", ")})`);
@@ -74,7 +79,7 @@ export async function readPage(table: Table, filter: string, cursor: PageCursor,
     : "";
   const where = conditions.length ? ` WHERE ${conditions.join(" AND ")}` : "";
   // A view that does not compile has no columns. With `*`, the query fails with the reason.
-  const sql = `SELECT ${[...key, ...columns].join(", ") || "*"} FROM ${quoteIdentifier(table.name)}${where}${order} LIMIT ${PAGE_ROWS + 1}`;
+  const sql = `SELECT ${[...key, ...columns].join(", ") || "*"} FROM ${quoteIdentifier(table.name)}${where}${order} LIMIT ${PAGE_ROWS + 1} OFFSET ${key.length ? 0 : offset}`;
   const [result] = await queryRows([{ sql, values }], `&level=${level}`);
   const rows = (result?.rows ?? []).map((cells) => ({
     key: cells.slice(0, key.length),
@@ -84,9 +89,11 @@ export async function readPage(table: Table, filter: string, cursor: PageCursor,
   const pageRows = rows.slice(0, PAGE_ROWS);
   if (isAscending) pageRows.reverse();
   return {
+    table,
+    offset,
     rows: pageRows,
-    hasNewer: isAscending ? hasMore : cursor !== null,
-    hasOlder: key.length > 0 && (isAscending || hasMore),
+    hasNewer: isAscending ? hasMore : offset > 0,
+    hasOlder: isAscending || hasMore,
   };
 }
 

@@ -4,15 +4,15 @@ import { formatList } from "../format";
 import type { Table } from "./schema";
 
 /** Returns a warning that names the tables to which a DELETE from `table` cascades, or "" if there are none. */
-export function describeCascades(table: Table, tables: Table[]): string {
+export function describeCascades(table: string, tables: Table[]): string {
   const deleted = new Set<string>();
   const updated = new Set<string>();
   // The loop also visits the names that it adds.
-  const parents = new Set([table.name]);
+  const parents = new Set([table]);
   for (const parent of parents) {
     for (const child of tables) {
       for (const key of child.foreignKeys) {
-        if (key.table.toLowerCase() !== parent.toLowerCase()) continue;
+        if (key.table !== parent) continue;
         if (key.onDelete === "CASCADE") {
           deleted.add(child.name);
           parents.add(child.name);

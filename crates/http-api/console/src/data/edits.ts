@@ -1,127 +1,119 @@
-// Buffers row edits in the browser until the user saves them, and then sends them in one request.
+// Buffers row edits in the browser until the user saves them. An edit keeps the key, the column names and the values that
+// the user saw, so it means the same after the grid or the schema has changed.
 
 import { signal } from "@preact/signals";
 import type { Cell } from "../api/rows";
-import { newIdempotencyKey, sendWrites, type Statement } from "../api/sql";
-import { sqlLiteral, quoteIdentifier, cellText } from "../ui/cell";
+import type { Statement } from "../api/sql";
+import { sqlLiteral, quoteIdentifier } from "../ui/cell";
 import { rowKeyColumns, bindValue, type Row } from "./browse";
-import type { Table } from "./schema";
+import { primaryKeyColumns, type Table } from "./schema";
+
+/** Values by column name. */
+export type Values = ReadonlyMap<string, Cell>;
 
 export interface Edit {
-  table: Table;
-  /** The row as it was read, before any edits. */
-  row: Row;
-  /** New values by column index. */
-  changes: Map<number, Cell>;
+  id: string;
+  table: string;
+  /** The values that identify the row, by quoted column name. */
+  key: Values;
+  /** VACUUM can reassign a rowid, so it does not identify the row by itself. */
+  isKeyRowid: boolean;
+  /** The row as the user saw it. */
+  seen: Values;
+  changes: Values;
   isDeleted: boolean;
+  /** After a conflict, the current values that differ from `seen`, or null if the row no longer exists. */
+  conflict?: Values | null;
 }
 
-/** Unsaved edits, keyed by table name and row key. */
+/** Unsaved edits by their ID. */
 export const edits = signal<ReadonlyMap<string, Edit>>(new Map());
 
-export const editId = (table: Table, row: Row): string =>
-  JSON.stringify([table.name, ...row.key.map((cell) => `${typeof cell} ${cellText(cell)}`)]);
+/** The edits that have been sent, but whose outcome is not known yet. */
+export const sentEdits = new Set<string>();
+
+export const isSameValue = (a: Cell = null, b: Cell = null): boolean => sqlLiteral(a) === sqlLiteral(b);
+
+const editId = (table: Table, row: Row): string => JSON.stringify([table.name, ...row.key.map(sqlLiteral)]);
 export const findEdit = (table: Table, row: Row): Edit | undefined => edits.value.get(editId(table, row));
-export const editsForTable = (table: Table): Edit[] =>
-  [...edits.value.values()].filter((edit) => edit.table.name === table.name);
+export const editsForTable = (name: string): Edit[] => [...edits.value.values()].filter((edit) => edit.table === name);
 
-function storeEdit(edit: Edit): void {
-  const all = new Map(edits.value);
-  const id = editId(edit.table, edit.row);
-  if (edit.isDeleted || edit.changes.size > 0) all.set(id, edit);
-  else all.delete(id);
-  edits.value = all;
-}
-
-export function editCell(table: Table, row: Row, column: number, value: Cell): void {
-  const existing = findEdit(table, row);
-  const changes = new Map(existing?.changes);
-  if (sqlLiteral(value) === sqlLiteral(row.cells[column] ?? null)) changes.delete(column);
-  else changes.set(column, value);
-  storeEdit({ table, row, changes, isDeleted: false });
-}
-
-export function toggleDeleted(table: Table, row: Row): void {
-  storeEdit({ table, row, changes: new Map(), isDeleted: !findEdit(table, row)?.isDeleted });
+/** Stores an edit without the changes that restore the seen value, unless an earlier change is just being saved. */
+export function storeEdit(edit: Edit): void {
+  const isChange = ([name, value]: [string, Cell]) =>
+    sentEdits.has(edit.id) || !isSameValue(value, edit.seen.get(name));
+  const changes = new Map([...edit.changes].filter(isChange));
+  if (!edit.isDeleted && changes.size === 0) discardEdits([edit]);
+  else edits.value = new Map(edits.value).set(edit.id, { ...edit, changes });
 }
 
 export function discardEdits(discarded: Edit[]): void {
   const all = new Map(edits.value);
-  for (const edit of discarded) all.delete(editId(edit.table, edit.row));
+  for (const edit of discarded) all.delete(edit.id);
   edits.value = all;
 }
 
-/** Returns a cell's edited value if there is one, and otherwise its original value. */
-export function currentValue(table: Table, row: Row, column: number): Cell {
-  const edited = findEdit(table, row)?.changes;
-  if (!edited?.has(column)) return row.cells[column] ?? null;
-  return edited.get(column) ?? null;
-}
-
-/**
- * Builds the UPDATE or DELETE for an edit. This is optimistic locking: the WHERE clause also compares the original
- * values, so the statement has no effect if another client has changed them.
- */
-export function editStatement(
-  { table, row, changes, isDeleted }: Edit,
-  renderValue: (value: Cell, values: Cell[]) => string = bindValue,
-): Statement {
-  const values: Cell[] = [];
-  const column = (i: number) => quoteIdentifier(table.columns[i]?.name ?? "");
-  const assignments = [...changes].map(([i, value]) => `${column(i)} = ${renderValue(value, values)}`);
+/** Returns the row's edit, which has seen the displayed value of each of `columns` that it has not already changed. */
+function continueEdit(table: Table, row: Row, columns: string[]): Edit {
+  const displayed = new Map(table.columns.map(({ name }, i) => [name, row.cells[i] ?? null]));
   const key = rowKeyColumns(table);
-  const keyConditions = key.map((part, i) => `${part} = ${renderValue(row.key[i] ?? null, values)}`);
-  // VACUUM can reassign rowids, so compare every column if the row is identified by its rowid. Do the same for a
-  // DELETE.
-  const comparesAllColumns =
-    isDeleted ||
-    !table.columns.some((candidate) => candidate.key > 0) ||
-    key.some((part) => /^(_?rowid_?|oid)$/.test(part));
-  const compared = comparesAllColumns ? table.columns.map((_, i) => i) : [...changes.keys()];
-  const unchangedConditions = compared
-    .filter((i) => !key.includes(column(i)))
-    .map((i) => `${column(i)} IS ${renderValue(row.cells[i] ?? null, values)}`);
-  const where = [...keyConditions, ...unchangedConditions].join(" AND ");
-  const sql = isDeleted
-    ? `DELETE FROM ${quoteIdentifier(table.name)} WHERE ${where}`
-    : `UPDATE ${quoteIdentifier(table.name)} SET ${assignments.join(", ")} WHERE ${where}`;
-  return { sql, values };
+  const edit = findEdit(table, row) ?? {
+    id: editId(table, row),
+    table: table.name,
+    key: new Map(key.map((name, i) => [name, row.key[i] ?? null])),
+    isKeyRowid: key.join() !== primaryKeyColumns(table).map(quoteIdentifier).join(),
+    seen: displayed,
+    changes: new Map(),
+    isDeleted: false,
+  };
+  const seen = new Map(edit.seen);
+  for (const name of columns) if (!edit.changes.has(name)) seen.set(name, displayed.get(name) ?? null);
+  return { ...edit, seen };
 }
 
-/** Returns an edit's SQL with the values inlined, for display. */
-export const previewSql = (edit: Edit): string => editStatement(edit, sqlLiteral).sql;
-
-export interface SaveResult {
-  index: number;
-  savedCount: number;
-  /** Edits that were not applied, because another client had changed the row. */
-  conflicts: Edit[];
+export function editCell(table: Table, row: Row, column: string, value: Cell): void {
+  const edit = continueEdit(table, row, [column]);
+  storeEdit({ ...edit, changes: new Map(edit.changes).set(column, value), isDeleted: false });
 }
+
+export function toggleDeleted(table: Table, row: Row): void {
+  const edit = continueEdit(
+    table,
+    row,
+    table.columns.map((column) => column.name),
+  );
+  storeEdit({ ...edit, isDeleted: !edit.isDeleted });
+}
+
+/** Returns a cell's edited value if there is one, and otherwise its stored value. */
+export function currentValue(table: Table, row: Row, column: number): Cell {
+  const edited = findEdit(table, row)?.changes.get(table.columns[column]?.name ?? "");
+  return edited === undefined ? (row.cells[column] ?? null) : edited;
+}
+
+/** Returns the columns that must still have the values that the user saw. */
+export const comparedColumns = (edit: Edit): string[] => [
+  ...(edit.isDeleted || edit.isKeyRowid ? edit.seen : edit.changes).keys(),
+];
 
 /**
- * The last batch of edits and its idempotency key. Retrying the same batch reuses the key, so it is applied only once.
+ * Builds the UPDATE or DELETE for an edit. This is optimistic locking: the WHERE clause also compares the seen values,
+ * and the request is rolled back if the statement matches no row.
  */
-let lastBatch: { text: string; key: string } = { text: "", key: "" };
-
-export async function saveEdits(batch: Edit[]): Promise<SaveResult> {
-  const statements = batch.map((edit) => editStatement(edit));
-  const text = batch.map(previewSql).join(";");
-  if (lastBatch.text !== text) lastBatch = { text, key: newIdempotencyKey() };
-  const response = await sendWrites("/db/execute", statements, () => true, {
-    headers: { "idempotency-key": lastBatch.key },
-  });
-  if (response.code === "outcome_unknown")
-    throw new Error(
-      "The outcome of this write is unknown. It is safe to save again: the changes will not be applied twice.",
-    );
-  const error = response.error ?? response.results.find((result) => result.error)?.error;
-  lastBatch = { text: "", key: "" };
-  if (error) throw new Error(`${error}\nNo changes were saved.`);
-  const conflicts = batch.filter((_, i) => !response.results[i]?.rows_affected);
-  discardEdits(batch);
-  return { index: response.index, savedCount: batch.length - conflicts.length, conflicts };
+export function editStatement(edit: Edit, renderValue: (value: Cell, values: Cell[]) => string = bindValue): Statement {
+  const values: Cell[] = [];
+  const changes = edit.isDeleted ? [] : [...edit.changes];
+  const assignments = changes.map(([name, value]) => `${quoteIdentifier(name)} = ${renderValue(value, values)}`);
+  const conditions = [...edit.key].map(([name, value]) => `${name} = ${renderValue(value, values)}`);
+  for (const name of comparedColumns(edit)) {
+    const seen = edit.seen.get(name) ?? null;
+    // The column's own collation could ignore a change, e.g. of case.
+    if (typeof seen === "string")
+      conditions.push(`${quoteIdentifier(name)} IS ${renderValue(seen, values)} COLLATE BINARY`);
+    else if (!edit.key.has(quoteIdentifier(name)))
+      conditions.push(`${quoteIdentifier(name)} IS ${renderValue(seen, values)}`);
+  }
+  const table = quoteIdentifier(edit.table);
+  const action = edit.isDeleted ? `DELETE FROM ${table}` : `UPDATE ${table} SET ${assignments.join(", ")}`;
+  return { sql: `${action} WHERE ${conditions.join(" AND ")}`, values, rows: 1 };
 }
-
-addEventListener("beforeunload", (event) => {
-  if (edits.value.size > 0) event.preventDefault();
-});

@@ -2,15 +2,15 @@
 
 import { useRef, useState } from "preact/hooks";
 import type { Cell } from "../api/rows";
-import { newIdempotencyKey, sendWrites } from "../api/sql";
+import { executeWrites, newIdempotencyKey, UnknownOutcomeError } from "../api/sql";
 import { formatCount } from "../format";
-import { parseValue } from "../query/parameters";
 import { quoteIdentifier } from "../ui/cell";
 import { showToast } from "../ui/copy";
 import { Dialog } from "../ui/dialog";
 import { Identifier } from "../ui/identifier";
 import { bindValue } from "./browse";
-import type { Column, Table } from "./schema";
+import { parseInput } from "./input";
+import { type Column, readSchema, type Table } from "./schema";
 
 const placeholderFor = (column: Column): string =>
   column.default !== null
@@ -21,7 +21,7 @@ const placeholderFor = (column: Column): string =>
         ? ""
         : "NULL";
 
-export function InsertDialog({ table, close }: { table: Table; close: (inserted: boolean) => void }) {
+export function InsertDialog({ table, close }: { table: Table; close: () => void }) {
   const [inputs, setInputs] = useState<Record<string, string>>({});
   const [error, setError] = useState("");
   const key = useRef(newIdempotencyKey());
@@ -29,32 +29,23 @@ export function InsertDialog({ table, close }: { table: Table; close: (inserted:
   const insert = async () => {
     const filled = columns.filter((column) => inputs[column.name]);
     const values: Cell[] = [];
-    const placeholders = filled.map((column) => {
-      const text = inputs[column.name] ?? "";
-      return bindValue(/char|clob|text/.test(column.type) ? text : parseValue(text), values);
-    });
-    const clause = filled.length
-      ? `(${filled.map((column) => quoteIdentifier(column.name)).join(", ")}) VALUES (${placeholders.join(", ")})`
-      : "DEFAULT VALUES";
     try {
-      // The idempotency key makes it safe to click again if the outcome of the first attempt is unknown.
-      const response = await sendWrites(
-        "/db/execute",
-        [{ sql: `INSERT INTO ${quoteIdentifier(table.name)} ${clause}`, values }],
-        () => true,
-        { headers: { "idempotency-key": key.current } },
-      );
-      if (response.code !== "outcome_unknown") key.current = newIdempotencyKey();
-      const failure = response.error ?? response.results[0]?.error;
-      if (failure) throw new Error(failure);
-      showToast(`1 row inserted at log index ${formatCount(response.index)}.`);
-      close(true);
+      const placeholders = filled.map((column) => bindValue(parseInput(column, inputs[column.name] ?? ""), values));
+      const clause = filled.length
+        ? `(${filled.map((column) => quoteIdentifier(column.name)).join(", ")}) VALUES (${placeholders.join(", ")})`
+        : "DEFAULT VALUES";
+      const sql = `INSERT INTO ${quoteIdentifier(table.name)} ${clause}`;
+      showToast(`1 row inserted at log index ${formatCount(await executeWrites([{ sql, values }], key.current))}.`);
+      close();
+      void readSchema();
     } catch (cause) {
+      // Keeping the idempotency key makes it safe to click again.
+      if (!(cause instanceof UnknownOutcomeError)) key.current = newIdempotencyKey();
       setError((cause as Error).message);
     }
   };
   return (
-    <Dialog label={`Insert a row into ${table.name}`} class="insert" onClose={() => close(false)}>
+    <Dialog label={`Insert a row into ${table.name}`} class="insert" onClose={close}>
       <h2>
         Insert a row into <Identifier name={table.name} />
       </h2>
@@ -90,7 +81,7 @@ export function InsertDialog({ table, close }: { table: Table; close: (inserted:
             {error}
           </p>
         )}
-        <button type="button" class="plain" onClick={() => close(false)}>
+        <button type="button" class="plain" onClick={close}>
           Cancel
         </button>
         <button class="write">Insert row</button>

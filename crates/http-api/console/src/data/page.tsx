@@ -1,16 +1,19 @@
 // The Data page: the list of tables, and the rows and structure of the selected table.
 
 import { useEffect, useState } from "preact/hooks";
-import { hasPermission, offlineSince } from "../cluster/state";
+import { MissingPermission } from "../activity/members";
+import { offlineSince } from "../cluster/state";
+import { hasPermission, isRestricted } from "../login/user";
 import { openInEditor } from "../query/page";
 import { formatCount } from "../format";
 import { Dialog } from "../ui/dialog";
 import { Identifier } from "../ui/identifier";
 import { countRows, rowCounts } from "./browse";
 import { edits } from "./edits";
-import { readSchema, type Schema, schema, schemaError, type Table } from "./schema";
+import { findTable, readSchema, type Schema, schema, schemaError, type Table } from "./schema";
 import { tableUrl, Structure, trustedFilters } from "./structure";
 import { TableView } from "./table";
+import { UnsavedEdits } from "./unsaved";
 
 /** If counting a table's rows takes longer, the list shows `?`. Clicking it counts again without a timeout. */
 const COUNT_TIMEOUT = "200ms";
@@ -41,7 +44,7 @@ function RowCount({ table }: { table: Table }) {
 function TableList({ tables, selected }: { tables: Table[]; selected: Table | undefined }) {
   const [text, setText] = useState("");
   const matches = tables.filter((table) => table.name.toLowerCase().includes(text.toLowerCase()));
-  const edited = new Set([...edits.value.values()].map((edit) => edit.table.name));
+  const edited = new Set([...edits.value.values()].map((edit) => edit.table));
   const entry = (table: Table) => (
     <li>
       <a
@@ -108,9 +111,11 @@ function ConfirmedTableView({ table, filter }: { table: Table; filter: string })
 const EXAMPLE_TABLE = "CREATE TABLE pet (\n  id INTEGER PRIMARY KEY,\n  name TEXT NOT NULL,\n  weight REAL\n);";
 
 export function DataPage({ rest }: { rest: string[] }) {
-  useEffect(() => void readSchema().then(() => schema.value && countTables(schema.value)), []);
+  useEffect(() => void readSchema(), []);
+  useEffect(() => void (schema.value && countTables(schema.value)), [schema.value]);
   const [name = "", filter = ""] = rest;
   const loaded = schema.value;
+  if (!hasPermission("query")) return <MissingPermission title="Data" permission="query" />;
   if (!loaded)
     return (
       <section class="page empty soft delayed">{offlineSince.value ? "" : schemaError.value || "Loading…"}</section>
@@ -118,8 +123,8 @@ export function DataPage({ rest }: { rest: string[] }) {
   if (loaded.tables.length === 0) {
     return (
       <section class="page empty">
-        No tables yet.{" "}
-        {hasPermission("execute") && (
+        {isRestricted() ? "You may not read any table." : "No tables yet."}{" "}
+        {hasPermission("execute") && !isRestricted() && (
           <button class="link" onClick={() => openInEditor(EXAMPLE_TABLE)}>
             Create one
           </button>
@@ -127,14 +132,20 @@ export function DataPage({ rest }: { rest: string[] }) {
       </section>
     );
   }
-  const table = loaded.tables.find((candidate) => candidate.name === name) ?? (name ? undefined : loaded.tables[0]);
+  const table = name ? findTable(loaded.tables, name) : loaded.tables[0];
   return (
     <section class="page data">
       <TableList tables={loaded.tables} selected={table} />
       {table ? (
         <ConfirmedTableView key={`${table.name}/${filter}`} table={table} filter={filter} />
       ) : (
-        <p class="empty">Table {name} does not exist.</p>
+        <div class="table">
+          <p class="empty grow">
+            Table {name} does not exist{isRestricted() && ", or you may not read it"}.{" "}
+            <a href="#data">Show the tables.</a>
+          </p>
+          <UnsavedEdits table={name} />
+        </div>
       )}
       {table && <Structure key={table.name} table={table} />}
     </section>

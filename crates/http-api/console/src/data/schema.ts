@@ -3,6 +3,7 @@
 import { signal } from "@preact/signals";
 import type { Cell } from "../api/rows";
 import { type Level, queryRows, type Rows, STORED_VALUES, sendStatements } from "../api/sql";
+import { currentUser, hasPermission } from "../login/user";
 import { sqlLiteral } from "../ui/cell";
 
 export interface Column {
@@ -37,7 +38,8 @@ export interface Index {
 
 export interface Table {
   name: string;
-  type: "table" | "view" | "virtual";
+  /** A user who is restricted to some tables cannot distinguish a view from a table without a primary key. */
+  type: "table" | "view" | "virtual" | "relation";
   sql: string;
   withoutRowid: boolean;
   columns: Column[];
@@ -117,11 +119,20 @@ function buildSchema([tables, columns, foreign, indexes, triggers]: Rows[]): Sch
   }
   for (const [table, name, sql] of triggers?.rows ?? [])
     tablesByName.get(text(table))?.triggers.push({ name: text(name), sql: text(sql) });
-  for (const table of tablesByName.values()) {
-    for (const key of table.foreignKeys)
-      if (key.to.length === 0) key.to = primaryKeyColumns(tablesByName.get(key.table));
+  const all = [...tablesByName.values()];
+  for (const key of all.flatMap((table) => table.foreignKeys)) {
+    const parent = findTable(all, key.table);
+    key.table = parent?.name ?? key.table;
+    if (key.to.length === 0) key.to = primaryKeyColumns(parent);
   }
-  return { tables: [...tablesByName.values()] };
+  return { tables: all };
+}
+
+/** Finds a table as SQLite does, which ignores the case of ASCII letters. */
+export function findTable(tables: Table[], name: string): Table | undefined {
+  const fold = (word: string) => word.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
+  const folded = fold(name);
+  return tables.find((table) => fold(table.name) === folded);
 }
 
 /** Returns the columns of a table's primary key, in key order. */
@@ -150,15 +161,41 @@ async function readOtherColumns(tables: Cell[][], level: Level): Promise<Cell[][
   return columns;
 }
 
+async function readAllTables(level: Level): Promise<Rows[]> {
+  const results = await queryRows(QUERIES, `&level=${level}`);
+  const [tables, columns] = results;
+  if (tables && columns) columns.rows = columns.rows.concat(await readOtherColumns(tables.rows, level));
+  return results;
+}
+
+/** Returns results like those of `QUERIES` for a user who may read only some tables, and not `sqlite_schema`. */
+async function readGrantedTables(grants: string[], level: Level): Promise<Rows[]> {
+  const names = grants.flatMap((grant) => /^(.*):select$/s.exec(grant)?.[1] ?? []);
+  const [tables, columns, foreignKeys]: [Cell[][], Cell[][], Cell[][]] = [[], [], []];
+  for (const name of names) {
+    const pragmas = ["table_xinfo", "foreign_key_list"].map((pragma) => ({
+      sql: `PRAGMA ${pragma}(${sqlLiteral(name)})`,
+    }));
+    const [info, keys] = await queryRows(pragmas, `&level=${level}`);
+    // A grant can name a table that does not exist.
+    if (!info?.rows.length) continue;
+    tables.push([name, info.rows.some(([, , , , , key]) => key) ? "table" : "relation"]);
+    for (const [, ...column] of info.rows) columns.push([name, ...column]);
+    for (const [id, , parent, from, to, , onDelete] of keys?.rows ?? [])
+      foreignKeys.push([name, id, from, parent, to, onDelete] as Cell[]);
+  }
+  return [tables, columns, foreignKeys].map((rows) => ({ columns: [], rows }));
+}
+
 /**
- * Reloads the schema. If that fails, e.g. because there is no leader, it falls back to a local read at level `none`.
+ * Reloads the schema, and with it the rows and counts of the Data page.
+ * If that fails, e.g. because there is no leader, it falls back to a local read at level `none`.
  */
 export async function readSchema(level: Level = "weak"): Promise<void> {
+  if (!hasPermission("query")) return;
+  const grants = currentUser.value?.grants;
   try {
-    const results = await queryRows(QUERIES, `&level=${level}`);
-    const [tables, columns] = results;
-    if (tables && columns) columns.rows = columns.rows.concat(await readOtherColumns(tables.rows, level));
-    schema.value = buildSchema(results);
+    schema.value = buildSchema(await (grants ? readGrantedTables(grants, level) : readAllTables(level)));
     schemaError.value = "";
   } catch (error) {
     if (level !== "none") return readSchema("none");

@@ -70,7 +70,7 @@ function RelatedBox({
 
 function Relations({ table }: { table: Table }) {
   const parents = table.foreignKeys.map((key) => ({ table: key.table, on: key.from.join(", ") }));
-  const referencesTable = (key: ForeignKey) => key.table.toLowerCase() === table.name.toLowerCase();
+  const referencesTable = (key: ForeignKey) => key.table === table.name;
   const children = (schema.value?.tables ?? []).flatMap((other) =>
     other === table
       ? []
@@ -196,7 +196,7 @@ export function Structure({ table }: { table: Table }) {
           </li>
         ))}
       </ul>
-      <p>
+      <p hidden={!table.sql}>
         <button class="link" aria-expanded={isShown} onClick={() => setShown(!isShown)}>
           CREATE {table.type === "view" ? "VIEW" : "TABLE"}
         </button>

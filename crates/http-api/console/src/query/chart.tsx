@@ -78,14 +78,20 @@ function Line({ name, series }: { name: string; series: TimeSeries }) {
 }
 
 function Bars({ rows, labels, values }: { rows: Cell[][]; labels: number; values: number }) {
-  const magnitude = (row: Cell[]) => Math.abs(Number(row[values] ?? 0));
-  const maxValue = Math.max(...rows.map(magnitude), Number.MIN_VALUE);
+  const numbers = rows.map((row) => Number(row[values])).map((value) => (Number.isFinite(value) ? value : 0));
+  const lowest = Math.min(0, ...numbers);
+  const toWidth = (value: number) => `${(value / (Math.max(0, ...numbers) - lowest || 1)) * 55}%`;
+  // A negative bar extends to the left of zero.
+  const placeBar = (value = 0) => ({
+    marginLeft: toWidth(Math.min(0, value) - lowest),
+    width: toWidth(Math.abs(value)),
+  });
   return (
     <div class="bars">
-      {rows.map((row) => (
+      {rows.map((row, i) => (
         <div>
           <span title={cellPreview(row[labels] ?? null)}>{cellPreview(row[labels] ?? null)}</span>
-          <i style={{ width: `${(magnitude(row) / maxValue) * 55}%` }} />
+          <i class={Number(row[values]) < 0 ? "negative" : ""} style={placeBar(numbers[i])} />
           <b>{cellPreview(row[values] ?? null)}</b>
         </div>
       ))}

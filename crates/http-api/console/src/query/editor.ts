@@ -27,11 +27,9 @@ import {
 } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 import { KEYWORDS } from "../ui/cell";
+import { splitStatements, statementAt } from "./statements";
 
 export interface Editor {
-  text: () => string;
-  /** Returns the selected range. If nothing is selected, both ends are the cursor position. */
-  selection: () => { from: number; to: number };
   setText: (text: string) => void;
   focus: () => void;
   /** Sets the tables and columns for autocompletion. */
@@ -45,9 +43,8 @@ export interface Editor {
 
 export interface EditorOptions {
   text: string;
-  /** Finds the statement boundaries, for the gutter markers. */
-  statements: (text: string) => { from: number; to: number }[];
-  onChange: (text: string, cursor: number) => void;
+  /** If nothing is selected, both ends of `selection` are the cursor position. */
+  onChange: (text: string, selection: { from: number; to: number }) => void;
   /** Additional key bindings, in CodeMirror's notation. */
   keys: Record<string, () => boolean>;
 }
@@ -86,6 +83,7 @@ const theme = EditorView.theme({
   ".cm-lineNumbers .cm-gutterElement.statement": { borderRightColor: "var(--rule)" },
   ".cm-lineNumbers .cm-gutterElement.current": { borderRightColor: "var(--ink)", color: "var(--ink)" },
   ".cm-placeholder": { color: "var(--ink-3)" },
+  ".cm-current": { backgroundColor: "var(--hover)", padding: "2px 0" },
   ".cm-failed": { backgroundColor: "var(--red-tint)" },
   ".cm-matchingBracket, &.cm-focused .cm-matchingBracket": {
     backgroundColor: "var(--hover)",
@@ -127,11 +125,24 @@ class StatementMarker extends GutterMarker {
 }
 const MARKERS = { statement: new StatementMarker("statement"), current: new StatementMarker("statement current") };
 
-/** Marks the lines of each statement in the gutter, and highlights the statement at the cursor. */
-function statementMarkers(state: EditorState, statements: EditorOptions["statements"]): RangeSet<GutterMarker> {
-  const ranges = statements(state.doc.toString());
-  const cursor = state.selection.main.head;
-  const current = ranges.find((part) => cursor <= part.to + 1) ?? ranges.at(-1);
+const statementsField = StateField.define({
+  create: (state) => splitStatements(state.doc.toString()),
+  update: (parts, { docChanged, state }) => (docChanged ? splitStatements(state.doc.toString()) : parts),
+});
+
+/** Returns the statement that Run executes, unless it executes the selection. */
+const findCurrentStatement = (state: EditorState) =>
+  state.selection.main.empty ? statementAt(state.field(statementsField), state.selection.main.head) : undefined;
+
+function highlightCurrentStatement(state: EditorState): DecorationSet {
+  const current = findCurrentStatement(state);
+  return Decoration.set(current ? [Decoration.mark({ class: "cm-current" }).range(current.from, current.to)] : []);
+}
+
+/** Marks the lines of each statement in the gutter. */
+function statementMarkers(state: EditorState): RangeSet<GutterMarker> {
+  const ranges = state.field(statementsField);
+  const current = findCurrentStatement(state);
   const marks = [];
   let last = 0;
   for (const part of ranges) {
@@ -183,12 +194,6 @@ export function mountEditor(host: HTMLElement, options: EditorOptions): Editor {
   const root = host.shadowRoot ?? host.attachShadow({ mode: "open" });
   const language = new Compartment();
   const sqlLanguage = (schema: SQLNamespace) => sql({ dialect, schema, upperCaseKeywords: true });
-  const statements = StateField.define<RangeSet<GutterMarker>>({
-    create: (state) => statementMarkers(state, options.statements),
-    update: (marks, transaction) =>
-      transaction.docChanged || transaction.selection ? statementMarkers(transaction.state, options.statements) : marks,
-    provide: (field) => gutterLineClass.from(field),
-  });
   const view = new EditorView({
     root,
     parent: root,
@@ -197,7 +202,9 @@ export function mountEditor(host: HTMLElement, options: EditorOptions): Editor {
       extensions: [
         Prec.highest(keymap.of(Object.entries(options.keys).map(([key, run]) => ({ key, run })))),
         lineNumbers(),
-        statements,
+        statementsField,
+        gutterLineClass.compute([statementsField, "selection"], statementMarkers),
+        EditorView.decorations.compute([statementsField, "selection"], highlightCurrentStatement),
         errorLineField,
         history(),
         drawSelection(),
@@ -223,14 +230,12 @@ export function mountEditor(host: HTMLElement, options: EditorOptions): Editor {
         }),
         EditorView.updateListener.of((update) => {
           if (update.docChanged || update.selectionSet)
-            options.onChange(update.state.doc.toString(), update.state.selection.main.head);
+            options.onChange(update.state.doc.toString(), update.state.selection.main);
         }),
       ],
     }),
   });
   return {
-    text: () => view.state.doc.toString(),
-    selection: () => view.state.selection.main,
     setText: (text) =>
       view.dispatch({
         changes: { from: 0, to: view.state.doc.length, insert: text },

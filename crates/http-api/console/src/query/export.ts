@@ -1,17 +1,16 @@
-// Exports rows as CSV, JSON or Markdown. CSV and JSON use the notation of the shell's `.export` (output/export.rs), so
-// that `.import` can distinguish NULL, empty strings, numbers, text and BLOBs.
+// Exports rows as a workbook, CSV, JSON or Markdown. CSV and JSON use the notation of the shell's `.export`
+// (output/export.rs), so that `.import` can distinguish NULL, empty strings, numbers, text and BLOBs.
 
-import type { Cell } from "../api/rows";
-import { type Level, sendStatements, type Statement, STORED_VALUES } from "../api/sql";
+import type { Cell, Columns } from "../api/rows";
+import { sendStatements, STORED_VALUES } from "../api/sql";
 import { cellPreview, hex } from "../ui/cell";
-import { saveFile, showToast } from "../ui/copy";
+import { saveFile } from "../ui/copy";
+import { startOperation } from "../ui/operations";
 import { pluralize } from "../format";
+import type { Result } from "./run";
+import { formatSheetRow } from "./sheet";
 
-/** `spreadsheet` is CSV for Excel and similar programs, which is safe to open but does not import exactly. */
-export type Format = "csv" | "spreadsheet" | "json" | "markdown";
-
-/** The number of rows that are formatted at a time. */
-const CHUNK_ROWS = 10_000;
+export type Format = "xlsx" | "csv" | "json" | "markdown";
 
 const quote = (text: string): string => `"${text.replaceAll('"', '""')}"`;
 
@@ -31,10 +30,6 @@ function csvValue(cell: Cell, type = ""): string {
   return AMBIGUOUS_TEXT.test(cell) || NUMBER_TYPE.test(type) ? quote(cell) : csvField(cell);
 }
 
-/** Puts an apostrophe before text that a spreadsheet would run as a formula. */
-const spreadsheetValue = (cell: Cell): string =>
-  typeof cell === "string" ? csvField(cell.replace(/^(?=\s*[=+\-@])/, "'")) : csvValue(cell);
-
 /** Escapes markup. An underscore inside a word, as in `user_id`, is never emphasis. */
 const escapeMarkdown = (text: string): string => text.replace(/[\\`*[\]<>&~|]|(?<![^\W_])_|_(?![^\W_])/g, "\\$&");
 
@@ -45,66 +40,70 @@ function jsonValue(cell: Cell): string {
 
 const HEADERS: Record<Format, (columns: string[]) => string> = {
   csv: (columns) => `${columns.map(csvField).join()}\r\n`,
-  // Without a byte order mark, Excel assumes a legacy encoding.
-  spreadsheet: (columns) => `\ufeff${columns.map(spreadsheetValue).join()}\r\n`,
+  xlsx: (columns) => formatSheetRow(columns, 0),
   json: () => "[\n",
   markdown: (columns) => `| ${columns.map(escapeMarkdown).join(" | ")} |\n|${columns.map(() => " --- |").join("")}\n`,
 };
 
-function formatRow(format: Format, columns: string[], types: string[], row: Cell[], isFirst: boolean): string {
+function formatRow(format: Format, columns: string[], types: string[], row: Cell[], position: number): string {
   // `.import` skips empty rows.
   if (format === "csv" && row.every((cell) => cell === null)) return `${row.map(() => "\\N").join()}\r\n`;
   if (format === "csv") return `${row.map((cell, i) => csvValue(cell, types[i])).join()}\r\n`;
-  if (format === "spreadsheet") return `${row.map(spreadsheetValue).join()}\r\n`;
+  if (format === "xlsx") return formatSheetRow(row, position + 1);
   if (format === "markdown") return `| ${row.map((cell) => escapeMarkdown(cellPreview(cell))).join(" | ")} |\n`;
-  return `${isFirst ? "" : ",\n"}{${row.map((cell, i) => `${JSON.stringify(columns[i])}:${jsonValue(cell)}`).join()}}`;
+  return `${position === 0 ? "" : ",\n"}{${row.map((cell, i) => `${JSON.stringify(columns[i])}:${jsonValue(cell)}`).join()}}`;
 }
 
 const footer = (format: Format): string => (format === "json" ? "\n]\n" : "");
 
+/** Renames repeated columns as SQLite does for a view, e.g. to `id:1`, because a JSON object has each key once. */
+function makeUnique(columns: string[]): string[] {
+  const unique: string[] = [];
+  for (const column of columns) {
+    let name = column;
+    for (let n = 1; unique.includes(name) || (name !== column && columns.includes(name)); n++) name = `${column}:${n}`;
+    unique.push(name);
+  }
+  return unique;
+}
+
 export function formatRows(format: Format, columns: string[], rows: Cell[][], types: string[] = []): string {
+  const keys = makeUnique(columns);
   return (
-    HEADERS[format](columns) +
-    rows.map((row, i) => formatRow(format, columns, types, row, i === 0)).join("") +
-    footer(format)
+    HEADERS[format](columns) + rows.map((row, i) => formatRow(format, keys, types, row, i)).join("") + footer(format)
   );
 }
 
 /** Saves a result as a file. If the result was truncated, the query runs again to fetch all rows. */
-export async function downloadResult(
-  format: "csv" | "spreadsheet" | "json",
-  result: { columns: string[]; types: string[]; rows: Cell[][]; state: string; statement: Statement; level: Level },
-): Promise<void> {
-  let { columns, types } = result;
-  const parts: string[] = [];
-  let written = 0;
-  const add = (rows: Cell[][]) => {
-    for (let from = 0; from < rows.length; from += CHUNK_ROWS) {
-      parts.push(
-        rows
-          .slice(from, from + CHUNK_ROWS)
-          .map((row) => formatRow(format, columns, types, row, written++ === 0))
-          .join(""),
-      );
+export function downloadResult(format: Format, result: Result): Promise<void> {
+  const name = `result.${format}`;
+  return startOperation(`Download ${name}`, async (report) => {
+    const request = new AbortController();
+    const parts: string[] = [];
+    let written = 0;
+    const add = ({ columns, types }: Columns, rows: Cell[][]) => {
+      const keys = makeUnique(columns);
+      if (parts.length === 0) parts.push(HEADERS[format](columns));
+      parts.push(rows.map((row) => formatRow(format, keys, types, row, written++)).join(""));
+      report({ text: `${pluralize(written, "row")}…`, cancel: () => request.abort(new Error("Canceled.")) });
+      return true;
+    };
+    if (result.state === "truncated") {
+      const path = `/db/query?${STORED_VALUES}&level=${result.level}`;
+      const response = await sendStatements(path, [result.statement], (_, header, rows) => add(header, rows), {
+        signal: request.signal,
+      }).catch((error: unknown) => {
+        request.abort();
+        throw error;
+      });
+      const error = response.error ?? response.results[0]?.error;
+      if (error) throw new Error(error);
     }
-    return true;
-  };
-  if (result.state === "truncated") {
-    showToast("Fetching all rows…");
-    const response = await sendStatements(
-      `/db/query?${STORED_VALUES}&level=${result.level}`,
-      [result.statement],
-      (_, header, rows) => {
-        ({ columns, types } = header);
-        return add(rows);
-      },
+    if (parts.length === 0) add(result, result.state === "truncated" ? [] : result.rows);
+    saveFile(
+      format === "xlsx" ? [await (await import("./workbook.js")).packWorkbook(parts)] : [...parts, footer(format)],
+      name,
     );
-    const error = response.error ?? response.results[0]?.error;
-    if (error) return showToast(`Download failed: ${error}`);
-  } else {
-    add(result.rows);
-  }
-  const [name, mimeType] = format === "json" ? ["result.json", "application/json"] : ["result.csv", "text/csv"];
-  saveFile([HEADERS[format](columns), ...parts, footer(format)], name, mimeType);
-  showToast(`${pluralize(written, "row")} saved.`);
+    return `${pluralize(written, "row")} saved.`;
+  });
 }

@@ -1,37 +1,33 @@
 // The Query page: the SQL editor, its sidebar and the results.
 
-import { signal } from "@preact/signals";
+import { computed, signal } from "@preact/signals";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { startPolling, withPollTimeout } from "../api/poll";
 import { fetchJson, sendRequest } from "../api/request";
 import { type Level, LEVELS } from "../api/sql";
-import { isLeaderless, hasPermission, hasProblem, currentUser, offlineSince } from "../cluster/state";
-import { readSchema, schema } from "../data/schema";
+import { isLeaderless, hasProblem, offlineSince } from "../cluster/state";
+import { readSchema, schema, schemaError } from "../data/schema";
 import { formatDuration } from "../format";
+import { currentUser, hasPermission } from "../login/user";
+import { showToast } from "../ui/copy";
 import { confirmation } from "../ui/dialog";
 import { dropTableCascadeWarning, ForeignKeysSwitch } from "../ui/foreign-keys";
 import { Identifier } from "../ui/identifier";
 import type { Editor } from "./editor";
-import { bindParameters, parameterNames, inferredType } from "./parameters";
+import { addToHistory, history, loadStored, setHistory, store } from "./history";
+import { bindParameters, inferredType, scopeParameters } from "./parameters";
 import { Results } from "./result";
 import { describeRisk } from "./risks";
-import { endTransaction, FAILED_TRANSACTION, results, runAll, running, type Settings, transaction } from "./run";
+import { results, runAll, running, type Settings } from "./run";
 import { statementAt, isRead, type ParsedStatement, splitStatements } from "./statements";
+import { transaction } from "./transaction";
 
-const HISTORY_MAX = 100;
-
-function loadStored<T>(name: string, fallback: T): T {
-  try {
-    return (JSON.parse(localStorage.getItem(name) ?? "null") as T | null) ?? fallback;
-  } catch {
-    return fallback;
-  }
-}
-const store = (name: string, value: unknown): void => localStorage.setItem(name, JSON.stringify(value));
+/** A fast write ends before a second keystroke or click arrives, so an unchanged write is ignored for this time. */
+const REPEAT_DELAY_MS = 1000;
 
 const text = signal(loadStored("query.text", ""));
-const cursor = signal(0);
+const selection = signal({ from: 0, to: 0 });
 const parameterInputs = signal<Record<string, string>>({});
-const history = signal<string[]>(loadStored("query.history", []));
 const settings = signal<Settings>({
   level: "weak",
   freshness: "",
@@ -42,26 +38,38 @@ const settings = signal<Settings>({
 /** Null until the editor bundle has loaded. */
 let editor: Editor | null = null;
 
-/** Opens the Query page with `sql` in the editor. */
+/** When the user last tried to run a write, unless the text, the selection or a parameter has changed since. */
+let lastWriteAt = -Infinity;
+
+/** Opens the Query page with `sql` in the editor. The previous text remains in the history. */
 export function openInEditor(sql: string): void {
+  if (!history.value.includes(text.value.trim())) addToHistory(text.value);
   text.value = sql;
   editor?.setText(sql);
+  editor?.focus();
   location.hash = "query";
 }
 
-/** Returns the statements that Run executes: the selection, or else the statement at the cursor. */
-function statementsToRun(): ParsedStatement[] {
-  const selected = editor?.selection();
-  if (selected && selected.from !== selected.to) {
-    const lines = text.value.slice(0, selected.from).split("\n").length - 1;
-    return splitStatements(text.value.slice(selected.from, selected.to)).map((part) => ({
-      ...part,
-      line: part.line + lines,
-    }));
-  }
-  const part = statementAt(splitStatements(text.value), cursor.value);
-  return part ? [part] : [];
-}
+const allStatements = computed(() => {
+  const parts = splitStatements(text.value);
+  const numbered = parts.filter((part) => part.parameters.some((name) => name.startsWith("?")));
+  return numbered.length > 1 ? parts.map((part, i) => scopeParameters(part, `statement ${i + 1}`)) : parts;
+});
+
+/** The statements that Run executes: the selection, or else the statement at the cursor. */
+const statementsToRun = computed(() => {
+  const { from, to } = selection.value;
+  if (from === to) return [statementAt(allStatements.value, from) ?? []].flat();
+  const lines = text.value.slice(0, from).split("\n").length - 1;
+  const byStart = new Map(allStatements.value.map((part) => [part.from, part]));
+  return splitStatements(text.value.slice(from, to)).map((part, i) => {
+    const whole = byStart.get(from + part.from);
+    // SQLite numbers the parameters of a fragment differently.
+    return whole?.sql === part.sql
+      ? whole
+      : scopeParameters({ ...part, line: part.line + lines }, `selection ${i + 1}`);
+  });
+});
 
 /**
  * Runs `parts`, after a confirmation if they drop a table or change all of its rows. Returns true, to mark a keyboard
@@ -69,18 +77,29 @@ function statementsToRun(): ParsedStatement[] {
  */
 function run(parts: ParsedStatement[]): boolean {
   editor?.closeCompletion();
-  if (parts.length === 0 || offlineSince.value) return true;
+  if (parts.length === 0 || offlineSince.value || running.value) return true;
+  const missing = parts.flatMap((part) => part.parameters).find((name) => name && !parameterInputs.value[name]);
+  if (missing) {
+    showToast(`Enter a value for ${missing}. For an empty string, enter ''.`, "alert");
+    return true;
+  }
   const risk = describeRisk(parts, dropTableCascadeWarning());
-  if (risk) confirmation.value = { ...risk, kind: "danger", permission: "execute", run: async () => execute(parts) };
+  if (risk) confirmation.value = { ...risk, kind: "danger", run: async () => execute(parts) };
   else execute(parts);
   return true;
 }
 
 function execute(parts: ParsedStatement[]): void {
+  if (!parts.every(isRead)) {
+    const isRepeated = performance.now() - lastWriteAt < REPEAT_DELAY_MS;
+    lastWriteAt = performance.now();
+    if (isRepeated) {
+      showToast("This write has just run. To repeat it, wait for a second.");
+      return;
+    }
+  }
   editor?.markErrorLine(0);
-  const script = text.value.trim();
-  history.value = [script, ...history.value.filter((entry) => entry !== script)].slice(0, HISTORY_MAX);
-  store("query.history", history.value);
+  addToHistory(text.value);
   const bound = parts.map((part) => ({ part, statement: bindParameters(part, parameterInputs.value) }));
   void runAll(bound, settings.value).then(() =>
     editor?.markErrorLine(results.value.find((result) => result.state === "failed")?.part.line ?? 0),
@@ -96,7 +115,7 @@ function recallHistory(): boolean {
   const position = content === "" ? 0 : history.value.indexOf(content) + 1;
   if ((content !== "" && position === 0) || content.includes("\n")) return false;
   const previous = history.value[position];
-  if (previous === undefined || (content !== "" && cursor.value !== content.length)) return false;
+  if (previous === undefined || (content !== "" && selection.value.from !== content.length)) return false;
   editor?.setText(previous);
   return true;
 }
@@ -111,19 +130,20 @@ function EditorBox() {
         if (isUnmounted || !box.current) return;
         editor = mountEditor(box.current, {
           text: text.value,
-          statements: splitStatements,
-          onChange: (content, position) => {
+          onChange: (content, { from, to }) => {
+            if (content !== text.value) store("query.text", content);
             text.value = content;
-            cursor.value = position;
-            store("query.text", content);
+            selection.value = { from, to };
+            lastWriteAt = -Infinity;
           },
           keys: {
-            "Mod-Enter": () => run(statementsToRun()),
-            "Mod-Shift-Enter": () => run(splitStatements(text.value)),
+            "Mod-Enter": () => run(statementsToRun.value),
+            "Mod-Shift-Enter": () => run(allStatements.value),
             ArrowUp: recallHistory,
           },
         });
-        cursor.value = 0;
+        selection.value = { from: 0, to: 0 };
+        store("query.text", text.value);
         updateCompletions();
         editor.focus();
       },
@@ -155,9 +175,18 @@ function EditorBox() {
 /** Lists the tables that the editor's SQL mentions, or all tables if it mentions none. */
 function Tables() {
   const tables = schema.value?.tables ?? [];
-  const words = new Set(splitStatements(text.value).flatMap((part) => [...part.words]));
+  const words = new Set(allStatements.value.flatMap((part) => [...part.words]));
   const used = tables.filter((table) => words.has(table.name.toLowerCase()));
-  if (tables.length === 0) return <p class="soft delayed">{schema.value ? "No tables yet." : "Loading…"}</p>;
+  if (tables.length === 0)
+    return (
+      <p class="soft delayed">
+        {schema.value
+          ? "No tables yet."
+          : hasPermission("query")
+            ? schemaError.value || "Loading…"
+            : "Listing tables requires the query permission."}
+      </p>
+    );
   return (
     <>
       {(used.length ? used : tables).map((table) => (
@@ -189,28 +218,18 @@ function Tables() {
 function History() {
   if (history.value.length === 0)
     return <p class="soft">Queries that you run appear here. The history is stored in this browser.</p>;
-  const clear = () => {
-    history.value = [];
-    store("query.history", []);
-  };
   return (
     <>
       <ul class="history">
         {history.value.map((sql) => (
           <li>
-            <button
-              title={sql}
-              onClick={() => {
-                editor?.setText(sql);
-                editor?.focus();
-              }}
-            >
-              {sql.replace(/\s+/g, " ").slice(0, 80)}
+            <button title={sql.slice(0, 1000)} onClick={() => openInEditor(sql)}>
+              {sql.slice(0, 200).replace(/\s+/g, " ")}
             </button>
           </li>
         ))}
       </ul>
-      <button class="plain" onClick={clear}>
+      <button class="plain" onClick={() => setHistory([])}>
         Clear
       </button>
     </>
@@ -218,6 +237,7 @@ function History() {
 }
 
 interface RunningQuery {
+  node: string;
   id: number;
   sql: string;
   age: number;
@@ -226,27 +246,30 @@ interface RunningQuery {
 
 const runningQueries = signal<RunningQuery[]>([]);
 
-function pollRunningQueries(): void {
-  if (document.hidden || offlineSince.value || !hasPermission("leader-ops")) return;
-  fetchJson<{ queries: RunningQuery[] }>("/quorlite/queries").then(
-    ({ queries }) => (runningQueries.value = queries),
-    () => {},
-  );
+async function pollRunningQueries(stopped?: AbortSignal): Promise<void> {
+  if (offlineSince.value || !hasPermission("leader-ops")) return;
+  const request = { signal: stopped && withPollTimeout(stopped) };
+  runningQueries.value = (
+    await fetchJson<{ queries: RunningQuery[] }>("/quorlite/queries?cluster&timeout=2s", request)
+  ).queries;
 }
 
 function RunningQueries() {
   if (!hasPermission("leader-ops"))
     return <p class="soft">Viewing running queries requires the leader-ops permission.</p>;
-  if (runningQueries.value.length === 0) return <p class="soft">No queries are running on this node.</p>;
-  const cancel = (id: number) =>
-    sendRequest(`/quorlite/queries?id=${id}`, { method: "DELETE" }).then(pollRunningQueries, pollRunningQueries);
+  if (runningQueries.value.length === 0) return <p class="soft">No queries are running.</p>;
+  const cancel = (node: string, id: number) =>
+    sendRequest(`/quorlite/queries?${new URLSearchParams({ node, id: String(id) })}`, { method: "DELETE" })
+      .then(() => pollRunningQueries())
+      .catch((error: Error) => showToast(error.message, "alert"));
   return (
     <ul class="reads">
-      {runningQueries.value.map(({ id, sql, age, client }) => (
+      {runningQueries.value.map(({ node, id, sql, age, client }) => (
         <li>
           <code title={sql}>{sql.replace(/\s+/g, " ").slice(0, 60)}</code>
           <span>
-            {formatDuration(age)}, {client ?? "another node"} <button onClick={() => cancel(id)}>Cancel</button>
+            {formatDuration(age)} on {node}, {client ?? "another node"}{" "}
+            <button onClick={() => cancel(node, id)}>Cancel</button>
           </span>
         </li>
       ))}
@@ -258,11 +281,7 @@ const TABS = { Tables, History, Running: RunningQueries };
 
 function Sidebar() {
   const [open, setOpen] = useState<keyof typeof TABS>("Tables");
-  useEffect(() => {
-    pollRunningQueries();
-    const timer = setInterval(pollRunningQueries, 3000);
-    return () => clearInterval(timer);
-  }, []);
+  useEffect(() => startPolling(3000, pollRunningQueries), []);
   const Tab = TABS[open];
   return (
     <aside class="sidebar" aria-label="Query tools">
@@ -285,11 +304,13 @@ function onParameterKeyDown(event: KeyboardEvent): void {
   if (event.key !== "Enter" || event.ctrlKey || event.metaKey) return;
   // If a confirmation opens, the same keystroke would otherwise press its Cancel button.
   event.preventDefault();
-  run(statementsToRun());
+  run(statementsToRun.value);
 }
 
-function Parameters({ parts }: { parts: ParsedStatement[] }) {
-  const names = [...new Set(parts.flatMap(parameterNames))];
+function Parameters() {
+  const names = [
+    ...new Set([...allStatements.value, ...statementsToRun.value].flatMap((part) => part.parameters)),
+  ].filter(Boolean);
   return (
     <>
       {names.map((name) => (
@@ -301,9 +322,10 @@ function Parameters({ parts }: { parts: ParsedStatement[] }) {
             aria-label={`Value of ${name}`}
             autocomplete="off"
             spellcheck={false}
-            onInput={(event) =>
-              (parameterInputs.value = { ...parameterInputs.value, [name]: event.currentTarget.value })
-            }
+            onInput={(event) => {
+              parameterInputs.value = { ...parameterInputs.value, [name]: event.currentTarget.value };
+              lastWriteAt = -Infinity;
+            }}
             onKeyDown={onParameterKeyDown}
           />
           <span class="faint">{inferredType(parameterInputs.value[name] ?? "")}</span>
@@ -359,14 +381,13 @@ function LevelPicker() {
 function onRunShortcut(event: KeyboardEvent): void {
   if (event.defaultPrevented || event.key !== "Enter" || !(event.ctrlKey || event.metaKey)) return;
   event.preventDefault();
-  run(event.shiftKey ? splitStatements(text.value) : statementsToRun());
+  run(event.shiftKey ? allStatements.value : statementsToRun.value);
 }
 
 export function QueryPage() {
   useEffect(() => void readSchema(), []);
-  const all = splitStatements(text.value);
-  // Reading the cursor signal here re-renders the parameter inputs when the cursor moves.
-  const part = statementAt(all, cursor.value);
+  const all = allStatements.value;
+  const [part] = statementsToRun.value;
   const needsLeader = isLeaderless.value && part !== undefined && !isRead(part);
   const canWrite = hasPermission("execute");
   return (
@@ -378,14 +399,14 @@ export function QueryPage() {
       </div>
       <div class="run">
         {running.value ? (
-          <button class="main" onClick={() => running.value?.abort()}>
+          <button class="main" onClick={(event) => event.detail < 2 && running.value?.abort()}>
             Stop
           </button>
         ) : (
           <button
             class="main"
             disabled={!part || needsLeader || offlineSince.value !== null}
-            onClick={() => run(statementsToRun())}
+            onClick={() => run(statementsToRun.value)}
           >
             Run <kbd>Ctrl ↵</kbd>
           </button>
@@ -399,22 +420,7 @@ export function QueryPage() {
             Run all
           </button>
         )}
-        {transaction.value && (
-          <>
-            <span>
-              {transaction.value === FAILED_TRANSACTION
-                ? "The transaction failed. None of its changes were committed."
-                : "A transaction is open."}
-            </span>
-            <button disabled={running.value !== null} onClick={() => endTransaction("COMMIT")}>
-              Commit
-            </button>
-            <button disabled={running.value !== null} onClick={() => endTransaction("ROLLBACK")}>
-              Roll back
-            </button>
-          </>
-        )}
-        <Parameters parts={part ? [part] : []} />
+        <Parameters />
         {needsLeader && !hasProblem("no_leader") && (
           <span class="soft">Writes are unavailable until a leader is elected.</span>
         )}
@@ -425,7 +431,7 @@ export function QueryPage() {
         )}
         {!canWrite && (
           <span class="soft">
-            {currentUser.value.user ? `${currentUser.value.user} has` : "You have"} read-only access.
+            {currentUser.value?.user ? `${currentUser.value.user} has` : "You have"} read-only access.
           </span>
         )}
         <span class="grow" />

@@ -28,21 +28,19 @@ const toJsonNumber = (number: string): string =>
 
 /** Returns the name of the inferred type, which is shown next to the input. */
 export function inferredType(input: string): string {
+  if (input === "") return "";
   const parsed = parseValue(input);
   if (parsed === null) return "NULL";
   return parsed instanceof NumberLiteral ? "number" : parsed instanceof Uint8Array ? "blob" : "text";
 }
 
-/** Returns the input name for each parameter. An anonymous `?` is named after its position, e.g. `?2`. */
-export const parameterNames = (part: ParsedStatement): string[] =>
-  part.parameters.map((name, i) => (name === "?" ? `?${i + 1}` : name));
+/** Gives the numbered parameters of a statement their own fields, e.g. `?1 in statement 2`. Names remain shared. */
+export const scopeParameters = (part: ParsedStatement, scope: string): ParsedStatement => ({
+  ...part,
+  parameters: part.parameters.map((name) => (name.startsWith("?") ? `${name} in ${scope}` : name)),
+});
 
-export function bindParameters(part: ParsedStatement, inputs: Record<string, string>): Statement {
-  const values = parameterNames(part).map((field) => parseValue(inputs[field] ?? ""));
-  const areAllNamed = part.parameters.length > 0 && part.parameters.every((name) => !name.startsWith("?"));
-  if (!areAllNamed) return { sql: part.sql, values };
-  return {
-    sql: part.sql,
-    named: Object.fromEntries(part.parameters.map((name, i) => [name.slice(1), values[i] ?? null])),
-  };
-}
+export const bindParameters = (part: ParsedStatement, inputs: Record<string, string>): Statement => ({
+  sql: part.sql,
+  values: part.parameters.map((name) => (name ? parseValue(inputs[name] ?? "") : null)),
+});

@@ -1,13 +1,13 @@
 // Shows statement results as a table, a chart or a query plan.
 
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { curlCommand } from "../api/request";
 import { encodeStatements, foreignKeysPragma, queryRows, type Statement } from "../api/sql";
 import { localId, leader } from "../cluster/state";
 import { formatCount, pluralize, formatLatency } from "../format";
 import { cellText } from "../ui/cell";
 import { copyToClipboard } from "../ui/copy";
-import { Dialog } from "../ui/dialog";
+import { shownValue } from "../ui/dialog";
 import { MenuButton } from "../ui/menu";
 import { GridView } from "../ui/rows";
 import { ResultChart } from "./chart";
@@ -21,12 +21,12 @@ import {
   results,
   running,
   type Settings,
-  transaction,
   stopWatching,
   startWatching,
   watching,
 } from "./run";
 import { isRead } from "./statements";
+import { transaction } from "./transaction";
 
 type View = "rows" | "chart" | "plan";
 
@@ -36,8 +36,16 @@ const VIEWS: [View, string][] = [
   ["plan", "Plan"],
 ];
 
+/** Explains the states in which a statement has no result, apart from an error. */
+const EXPLANATIONS: Partial<Record<Result["state"], string>> = {
+  skipped: "Skipped because an earlier statement failed.",
+  "rolled back": "Rolled back because a later statement failed.",
+};
+
+const findProblem = (result: Result): string | undefined => result.error || EXPLANATIONS[result.state];
+
 function tabLabel(result: Result): string {
-  if (result.state === "failed") return "failed";
+  if (findProblem(result)) return result.state;
   if (result.columns.length === 0)
     return result.state === "running"
       ? "running"
@@ -55,7 +63,12 @@ export function Results({ settings }: { settings: Settings }) {
   const runIdentity = all[0]?.rows;
   useEffect(() => setSelectedIndex(Math.max(0, all.length - 1)), [runIdentity]);
   const failed = all.findIndex((result) => result.state === "failed");
-  useEffect(() => void (failed >= 0 && setSelectedIndex(failed)), [failed]);
+  useEffect(() => void (failed >= 0 && setSelectedIndex(failed)), [failed, runIdentity]);
+  const tabs = useRef<HTMLDivElement>(null);
+  useEffect(
+    () => void tabs.current?.children[selectedIndex]?.scrollIntoView({ block: "nearest" }),
+    [selectedIndex, failed],
+  );
   const result = all[selectedIndex] ?? all.at(-1);
   if (!result)
     return (
@@ -66,16 +79,17 @@ export function Results({ settings }: { settings: Settings }) {
   return (
     <section class="result" aria-label="Results">
       <div class="tabs">
-        {all.map((item, i) => (
-          <button
-            aria-pressed={item === result}
-            class={item.state === "failed" ? "failed" : ""}
-            onClick={() => setSelectedIndex(i)}
-          >
-            Line {item.part.line} <span>{tabLabel(item)}</span>
-          </button>
-        ))}
-        <span class="grow" />
+        <div class="tabs statement-tabs" ref={tabs}>
+          {all.map((item, i) => (
+            <button
+              aria-pressed={item === result}
+              class={item.error ? "failed" : ""}
+              onClick={() => setSelectedIndex(i)}
+            >
+              Line {item.part.line} <span>{tabLabel(item)}</span>
+            </button>
+          ))}
+        </div>
         {isRead(result.part) &&
           all.length === 1 &&
           !transaction.value &&
@@ -114,12 +128,11 @@ function Message() {
 }
 
 function Body({ result, view }: { result: Result; view: View }) {
-  const [open, setOpen] = useState<string | null>(null);
-  if (result.state === "failed" && view !== "plan") {
+  if (findProblem(result) && view !== "plan") {
     return (
       <div class="result-body">
         <p class="error" role="alert">
-          {result.error}
+          {findProblem(result)}
         </p>
       </div>
     );
@@ -148,31 +161,9 @@ function Body({ result, view }: { result: Result; view: View }) {
     value: (row: number, column: number) => result.rows[row]?.[column] ?? null,
     sortable: true,
     label: `Rows of line ${result.part.line}`,
-    open: (row: number, column: number) => setOpen(cellText(result.rows[row]?.[column] ?? null)),
+    open: (row: number, column: number) => (shownValue.value = cellText(result.rows[row]?.[column] ?? null)),
   };
-  return (
-    <>
-      <GridView source={result.rows} rows={result.count} options={options} />
-      {open !== null && (
-        <Dialog label="Full value" class="value" onClose={() => setOpen(null)}>
-          <pre tabIndex={0}>{open}</pre>
-          <form
-            onSubmit={(event) => {
-              event.preventDefault();
-              setOpen(null);
-            }}
-          >
-            <button type="button" class="plain" onClick={() => copyToClipboard(open)}>
-              Copy
-            </button>
-            <button class="plain" autofocus>
-              Close
-            </button>
-          </form>
-        </Dialog>
-      )}
-    </>
-  );
+  return <GridView source={result.rows} rows={result.count} options={options} />;
 }
 
 interface PlanStep {
@@ -260,10 +251,10 @@ function Footer({ result, settings }: { result: Result; settings: Settings }) {
         {columns.length > 0 && `${state === "truncated" ? "First " : ""}${pluralize(result.count, "row")} in `}
         {formatLatency(result.seconds)}
       </span>
-      <span>{state === "failed" ? "" : describeOrigin(result, localId.value, leader.value)}</span>
+      <span>{findProblem(result) ? "" : describeOrigin(result, localId.value, leader.value)}</span>
       {state === "truncated" && <span>Result truncated. Use Download to get all rows.</span>}
       <span class="grow" />
-      {columns.length > 0 && state !== "running" && (
+      {columns.length > 0 && (state === "done" || state === "truncated") && (
         <>
           <MenuButton
             label="Copy these rows"
@@ -278,8 +269,8 @@ function Footer({ result, settings }: { result: Result; settings: Settings }) {
           <MenuButton
             label="Download all rows"
             actions={() => [
+              { name: "Download for a spreadsheet (.xlsx)", run: () => void downloadResult("xlsx", result) },
               { name: "Download CSV", run: () => void downloadResult("csv", result) },
-              { name: "Download for a spreadsheet", run: () => void downloadResult("spreadsheet", result) },
               { name: "Download JSON", run: () => void downloadResult("json", result) },
             ]}
           >

@@ -4,22 +4,25 @@
 // BEGIN without a matching COMMIT or ROLLBACK opens an interactive transaction, and later statements run inside it.
 
 import { signal } from "@preact/signals";
-import { sendRequest, readLines, HttpError, NetworkError } from "../api/request";
-import type { Cell, RowsCallback } from "../api/rows";
+import { sendRequest, readLines, HttpError } from "../api/request";
+import type { Cell } from "../api/rows";
 import {
   type SqlResponse,
   encodeStatements,
-  foreignKeysPragma,
   type Level,
   newIdempotencyKey,
   sendStatements,
+  sendWithKey,
   sendWrites,
   type Statement,
   STORED_VALUES,
+  UnknownOutcomeError,
 } from "../api/sql";
 import { isLeader } from "../cluster/state";
 import { changesSchema, readSchema } from "../data/schema";
-import { isRead, type ParsedStatement } from "./statements";
+import { showToast } from "../ui/copy";
+import { isRead, type ParsedStatement, splitStatements } from "./statements";
+import { endsTransaction, resetSession, runInSession, transaction, UnknownCommitError } from "./transaction";
 
 /** A read is truncated when it reaches this many rows, or approximately this many bytes. */
 const ROWS_MAX = 100_000;
@@ -32,7 +35,7 @@ const ATTEMPTS_MAX = 5;
 export interface Result {
   part: ParsedStatement;
   statement: Statement;
-  state: "running" | "done" | "truncated" | "failed";
+  state: "running" | "done" | "truncated" | "failed" | "skipped" | "rolled back" | "outcome unknown";
   columns: string[];
   types: string[];
   rows: Cell[][];
@@ -61,31 +64,6 @@ export const results = signal<Result[]>([]);
 export const running = signal<AbortController | null>(null);
 /** A status message about the whole run, with an optional retry action. */
 export const message = signal<{ text: string; retry?: () => void } | null>(null);
-
-/** The token of the open transaction. While it is set, every statement runs in that transaction. */
-export const transaction = signal<string | null>(null);
-
-/**
- * Replaces the token after BEGIN or the transaction has failed. Later statements were meant to be part of the
- * transaction, so they must not run in autocommit mode.
- */
-export const FAILED_TRANSACTION = "failed";
-
-/**
- * The opaque state of the server's session, which carries out BEGIN, savepoints and PRAGMAs until the transaction ends.
- */
-let session = "new";
-
-// Roll back when the user leaves the page. The token would be lost, and the open transaction would block other writers.
-addEventListener("pagehide", () => {
-  if (transaction.value)
-    sendRequest("/db/transaction/rollback", {
-      method: "POST",
-      headers: { "x-quorlite-transaction": transaction.value },
-      keepalive: true,
-    }).catch(() => {});
-  transaction.value = null;
-});
 
 /** The query string for reads with these settings. */
 export function queryString({ level, freshness, strict }: Settings): string {
@@ -175,19 +153,17 @@ function completeResults(all: Result[], response: SqlResponse, startedAt: number
     result.affected = changesRows(result.part.verb) ? (outcome?.rows_affected ?? 0) : undefined;
     result.warning = outcome?.warning ?? "";
     result.lastId = outcome?.last_insert_id;
-    result.error =
-      outcome?.error ??
-      response.error ??
-      (outcome || response.isTruncated ? "" : "Skipped because an earlier statement failed.");
-    result.state = response.isTruncated ? "truncated" : result.error ? "failed" : "done";
+    result.error = outcome?.error ?? response.error ?? "";
+    result.state = response.isTruncated ? "truncated" : result.error ? "failed" : outcome ? "done" : "skipped";
   });
   redraw();
 }
 
 function failResults(all: Result[], error: unknown, signal: AbortSignal): void {
   for (const result of all) {
-    result.state = "failed";
-    result.error = signal.aborted ? "Canceled." : (error as Error).message;
+    const isUnknown = error instanceof UnknownOutcomeError || error instanceof UnknownCommitError;
+    result.state = isUnknown ? "outcome unknown" : "failed";
+    result.error = signal.aborted && !isUnknown ? "Canceled." : (error as Error).message;
   }
   redraw();
 }
@@ -220,40 +196,35 @@ async function readOne(result: Result, settings: Settings, signal: AbortSignal):
 /** Sends all statements as one atomic request. The idempotency key makes it safe to retry. */
 async function writeAll(all: Result[], settings: Settings, key: string, signal: AbortSignal): Promise<void> {
   const startedAt = performance.now();
-  const retry = () => void runCancelable(async (signal) => writeAll(all, settings, key, signal));
+  const retry = () => {
+    latest = all.map(({ part, statement, level }) => newResult(part, statement, level));
+    void runCancelable((signal) => writeAll(latest, settings, key, signal));
+  };
   try {
     const statements = all.map((result) => result.statement);
     const hasRead = all.some((result) => isRead(result.part) || /\breturning\b/i.test(result.part.sql));
     const path = `${hasRead ? "/db/request" : "/db/execute"}${queryString(settings)}`;
     const send = all.some((result) => dependsOnForeignKeys(result.part)) ? sendWrites : sendStatements;
-    const response = await send(path, statements, rowCollector(all, startedAt, false), {
-      signal,
-      headers: { "idempotency-key": key },
-    });
+    const response = await sendWithKey(key, (headers) =>
+      send(path, statements, rowCollector(all, startedAt, false), { signal, headers }),
+    );
     completeResults(all, response, startedAt);
-    const failed = all.some((result) => result.error);
-    if (response.code === "outcome_unknown")
-      message.value = {
-        text: "The outcome of this write is unknown. It is safe to retry: the write will not be applied twice.",
-        retry,
-      };
-    else if (failed && all.length > 1) message.value = { text: "All statements were rolled back." };
-    if (!failed && all.some((result) => changesSchema(result.part.verb))) void readSchema();
+    // With these codes, the error itself reports whether the request has taken effect.
+    if (response.code === "reply_not_kept" || response.code === "key_expired") return;
+    if (all.every((result) => !result.error)) {
+      if (all.some((result) => changesSchema(result.part.verb))) void readSchema();
+    } else if (all.length > 1) {
+      for (const result of all) if (result.state === "done") result.state = "rolled back";
+      redraw();
+      message.value = { text: "All statements were rolled back." };
+    }
   } catch (error) {
     failResults(all, error, signal);
-    if (error instanceof HttpError && error.status === 503) message.value = { text: "Nothing was written.", retry };
-    else if (error instanceof NetworkError || signal.aborted)
-      message.value = {
-        text: "The outcome of this write is unknown. It is safe to retry: the write will not be applied twice.",
-        retry,
-      };
+    if (error instanceof UnknownOutcomeError) message.value = { text: "The node did not confirm the write.", retry };
+    else if (error instanceof HttpError && error.status === 503)
+      message.value = { text: "Nothing was written.", retry };
   }
 }
-
-const END_VERBS = ["COMMIT", "END", "ROLLBACK"];
-
-/** Whether the statement ends the transaction; ROLLBACK TO a savepoint does not. */
-const endsTransaction = (part: ParsedStatement): boolean => END_VERBS.includes(part.verb) && !part.words.has("to");
 
 /** Whether these statements use savepoints or leave a transaction open, so that they cannot be sent as one request. */
 function needsSession(all: Result[]): boolean {
@@ -262,102 +233,39 @@ function needsSession(all: Result[]): boolean {
   return beginIndex >= 0 && !all.slice(beginIndex).some((result) => endsTransaction(result.part));
 }
 
-/** Starts a session that follows the Foreign keys switch, and returns its state. */
-async function startSession(signal?: AbortSignal): Promise<string> {
-  const response = await sendStatements("/db/request", [foreignKeysPragma()], () => true, {
-    signal,
-    headers: { "x-quorlite-session": "new" },
-  });
-  const error = response.error ?? response.results[0]?.error;
-  if (error || !response.session) throw new Error(error ?? "The node did not start a session.");
-  return response.session;
-}
-
-/** Runs one statement in the session. */
-async function runInSession(
-  part: ParsedStatement,
-  statement: Statement,
-  query: string,
-  onRows: RowsCallback,
-  signal?: AbortSignal,
-): Promise<SqlResponse> {
-  const begins = !transaction.value
-    ? ["BEGIN", "SAVEPOINT"].includes(part.verb)
-    : transaction.value === FAILED_TRANSACTION && part.verb === "BEGIN";
-  if (transaction.value === FAILED_TRANSACTION) {
-    session = "new";
-    if (!begins && !endsTransaction(part))
-      throw new Error("Skipped because the transaction has failed. Roll it back and start a new one.");
-    if (!begins) {
-      transaction.value = null;
-      if (part.verb === "ROLLBACK") return { results: [{}], servedBy: null, index: 0, isTruncated: false };
-      throw new Error("could not commit: the transaction has already failed");
-    }
-  }
-  if (begins) transaction.value = FAILED_TRANSACTION;
-  if (session === "new") session = await startSession(signal);
-  const headers: Record<string, string> = { "x-quorlite-session": session };
-  if (!begins && transaction.value) headers["x-quorlite-transaction"] = transaction.value;
-  const response = await sendStatements(`/db/request${query}`, [statement], onRows, { signal, headers });
-  // While the outcome of a COMMIT is unknown, keep the transaction, so that the COMMIT can be repeated.
-  if (response.session && response.code !== "outcome_unknown") {
-    session = response.session;
-    transaction.value = response.transaction ?? (begins ? FAILED_TRANSACTION : null);
-  }
-  return response;
-}
-
 /** Runs statements one at a time in the session, and stops at the first error. */
 async function runInTransaction(all: Result[], settings: Settings, signal: AbortSignal): Promise<void> {
-  if (!transaction.value) session = "new";
+  resetSession();
   for (const [position, result] of all.entries()) {
     const startedAt = performance.now();
+    const onRows = rowCollector([result], startedAt, false);
     try {
-      completeResults(
-        [result],
-        await runInSession(
-          result.part,
-          result.statement,
-          queryString(settings),
-          rowCollector([result], startedAt, false),
-          signal,
-        ),
-        startedAt,
-      );
+      const response = await runInSession(result.part, result.statement, queryString(settings), onRows, signal);
+      completeResults([result], response, startedAt);
     } catch (error) {
-      // The node has aborted the transaction, or will abort it because the client disconnected.
-      const isAborted = (error instanceof HttpError && error.status === 409) || signal.aborted;
-      // An interrupted COMMIT or RELEASE may have succeeded. Keep the token, so that the COMMIT can be retried.
-      const isEnding = endsTransaction(result.part);
-      if (isAborted && transaction.value && !((isEnding || result.part.verb === "RELEASE") && signal.aborted))
-        transaction.value = isEnding ? null : FAILED_TRANSACTION;
-      failResults(
-        [result],
-        error instanceof HttpError && error.status === 409 ? new Error(JSON.parse(error.message).error) : error,
-        signal,
-      );
+      failResults([result], error, signal);
     }
-    if (result.error)
-      return failResults(all.slice(position + 1), new Error("Skipped because an earlier statement failed."), signal);
+    if (!result.error) continue;
+    for (const later of all.slice(position + 1)) later.state = "skipped";
+    return redraw();
   }
 }
 
-/** Handles the Commit and Roll back buttons. */
-export async function endTransaction(verb: "COMMIT" | "ROLLBACK"): Promise<void> {
-  try {
-    const { error } = await runInSession(
-      { verb, words: new Set<string>() } as ParsedStatement,
-      { sql: verb },
-      "",
-      () => true,
-    );
-    if (error) throw new Error(error);
-    message.value = { text: verb === "COMMIT" ? "The transaction was committed." : "The transaction was rolled back." };
-  } catch (error) {
-    const isAborted = error instanceof HttpError && error.status === 409;
-    if (isAborted) transaction.value = null;
-    message.value = { text: isAborted ? JSON.parse(error.message).error : (error as Error).message };
-  }
+/** Handles the buttons that commit or roll back the transaction. */
+export function endTransaction(sql: string): Promise<void> {
+  return runCancelable(async (signal) => {
+    const part = splitStatements(sql)[0] as ParsedStatement;
+    let text = part.verb === "ROLLBACK" ? "The transaction was rolled back." : "The transaction was committed.";
+    try {
+      const response = await runInSession(part, { sql }, "", () => true, signal);
+      text = response.error ?? response.results[0]?.error ?? (transaction.value ? "The savepoint was released." : text);
+    } catch (error) {
+      text = (error as Error).message;
+    }
+    message.value = { text };
+    if (location.hash !== "#query") showToast(text);
+    void readSchema();
+  });
 }
 
 /** Cancels the live query for the displayed result. Null if there is no live query. */
@@ -405,7 +313,6 @@ export async function startWatching(settings: Settings): Promise<void> {
 
 async function runCancelable(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
   stopWatching();
-  running.value?.abort();
   const controller = new AbortController();
   running.value = controller;
   message.value = null;

@@ -12,11 +12,13 @@ export interface ParsedStatement {
   sql: string;
   from: number;
   to: number;
+  /** From this offset until the next statement's, the cursor selects this statement. */
+  cursorFrom: number;
   /** The 1-based line number where the statement starts. */
   line: number;
   /** The leading keyword in upper case, e.g. `SELECT`. After a WITH clause, it is the keyword of the main statement. */
   verb: string;
-  /** Parameters such as `?`, `?3` or `:name`, in order. A named parameter is listed only once. */
+  /** The name of each parameter by its number, e.g. `?1` or `:name`. A number that is not used has an empty name. */
   parameters: string[];
   /** All keywords and identifiers in lower case, used to guess which tables the statement mentions. */
   words: Set<string>;
@@ -49,17 +51,34 @@ export const isRead = (part: ParsedStatement): boolean => READ_VERBS.has(part.ve
 export function splitStatements(text: string): ParsedStatement[] {
   const parts: ParsedStatement[] = [];
   let current: Token[] = [];
+  // The offset after the previous statement's semicolon.
+  let previousEnd = 0;
+  const finishStatement = () => {
+    const [first, last, previous] = [current[0], current.at(-1), parts.at(-1)];
+    if (!first || !last) return;
+    const line = (previous?.line ?? 1) + text.slice(previous?.from, first.from).split("\n").length - 1;
+    // The rest of the line on which the previous statement ends belongs to that statement.
+    const lineBreak = text.slice(previousEnd, first.from).lastIndexOf("\n");
+    const cursorFrom = lineBreak >= 0 ? previousEnd + lineBreak + 1 : Math.max(first.from, previousEnd + 1);
+    parts.push({
+      sql: text.slice(first.from, last.to),
+      from: first.from,
+      to: last.to,
+      cursorFrom,
+      line,
+      ...analyze(current),
+    });
+    current = [];
+  };
   for (const token of tokenize(text)) {
-    if (token.kind !== "end") {
+    if (token.kind !== "end" || isInTrigger(current)) {
       current.push(token);
-    } else if (!isInTrigger(current)) {
-      if (current.length) parts.push(parseStatement(text, current));
-      current = [];
     } else {
-      current.push(token);
+      finishStatement();
+      previousEnd = token.to;
     }
   }
-  if (current.length) parts.push(parseStatement(text, current));
+  finishStatement();
   return parts;
 }
 
@@ -74,17 +93,25 @@ function isInTrigger(tokens: Token[]): boolean {
   return !isEnded;
 }
 
-function parseStatement(text: string, tokens: Token[]): ParsedStatement {
-  const [from, to] = [tokens[0]?.from ?? 0, tokens.at(-1)?.to ?? 0];
-  const named = tokens.filter((token) => token.kind === "parameter").map((token) => token.text);
+/** SQLite rejects a higher number. */
+const PARAMETER_NUMBER_MAX = 32766;
+
+/** Numbers the parameters as SQLite does: `?NNN` has that number, and `?` or a new name gets the next one. */
+function numberParameters(tokens: Token[]): string[] {
+  const names: string[] = [];
+  for (const { kind, text } of tokens) {
+    if (kind !== "parameter") continue;
+    const number = text === "?" ? names.length + 1 : Number(/^\?(\d+)/.exec(text)?.[1]);
+    if (number >= 1 && number <= PARAMETER_NUMBER_MAX) names[number - 1] ??= `?${number}`;
+    else if (Number.isNaN(number) && !names.includes(text)) names.push(text);
+  }
+  return Array.from(names, (name) => name ?? "");
+}
+
+function analyze(tokens: Token[]): Pick<ParsedStatement, "verb" | "parameters" | "words"> {
   return {
-    sql: text.slice(from, to),
-    from,
-    to,
-    line: text.slice(0, from).split("\n").length,
     verb: findVerb(tokens),
-    // Each `?` is a separate parameter, while all occurrences of a name are the same parameter.
-    parameters: named.filter((name, i) => name === "?" || named.indexOf(name) === i),
+    parameters: numberParameters(tokens),
     words: new Set(
       tokens.filter((token) => token.kind === "word").map((token) => token.text.replace(/^"/, "").toLowerCase()),
     ),
@@ -154,7 +181,6 @@ export function shortenColumnList(sql: string): string {
   return sql;
 }
 
-/** Returns the statement at a text offset, or the last statement if the offset is past the end. */
-export function statementAt(parts: ParsedStatement[], offset: number): ParsedStatement | undefined {
-  return parts.find((part) => offset <= part.to + 1) ?? parts.at(-1);
-}
+/** Returns the statement that the cursor is in. Between two statements, that is the earlier one. */
+export const statementAt = (parts: ParsedStatement[], offset: number): ParsedStatement | undefined =>
+  parts.findLast((part) => part.cursorFrom <= offset) ?? parts[0];

@@ -28,7 +28,7 @@ export function sqlLiteral(cell: Cell): string {
 
 /** Splits generated SQL for syntax highlighting. The parts at odd indexes are keywords or string literals. */
 export const splitForHighlighting = (sql: string): string[] =>
-  sql.split(/('(?:[^']|'')*'|(?<!")\b(?:UPDATE|SET|DELETE FROM|WHERE|AND|IS NULL|IS|NULL)\b(?!"))/);
+  sql.split(/('(?:[^']|'')*'|(?<!")\b(?:UPDATE|SET|DELETE FROM|WHERE|AND|COLLATE BINARY|IS NULL|IS|NULL)\b(?!"))/);
 
 export const isNumber = (cell: Cell): boolean =>
   typeof cell === "number" || typeof cell === "bigint" || cell instanceof NumberLiteral;

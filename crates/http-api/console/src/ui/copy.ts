@@ -30,9 +30,9 @@ export async function copyToClipboard(text: string, successMessage = "Copied."):
   showToast(successMessage);
 }
 
-export function saveFile(parts: BlobPart[], name: string, type: string): void {
+export function saveFile(parts: BlobPart[], name: string): void {
   const link = document.createElement("a");
-  link.href = URL.createObjectURL(new Blob(parts, { type }));
+  link.href = URL.createObjectURL(new Blob(parts, { type: "application/octet-stream" }));
   link.download = name;
   link.click();
   setTimeout(() => URL.revokeObjectURL(link.href), 60_000);

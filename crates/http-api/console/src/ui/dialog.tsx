@@ -3,8 +3,8 @@
 import { signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { type Credentials, credentials, curlCommand, HttpError } from "../api/request";
-import { copyToClipboard } from "./copy";
+import { curlCommand } from "../api/request";
+import { copyToClipboard, showToast } from "./copy";
 import { Identifier } from "./identifier";
 
 export interface Confirmation {
@@ -18,8 +18,6 @@ export interface Confirmation {
   kind: "main" | "danger" | "write";
   /** Text that the user must type to enable the confirm button. */
   requiredText?: string;
-  /** The permission that the operation requires. */
-  permission: string;
   run: () => Promise<unknown>;
 }
 
@@ -59,7 +57,7 @@ export function Confirm() {
 }
 
 function ConfirmDialog({ options }: { options: Confirmation }) {
-  const [state, setState] = useState({ busy: false, error: "", denied: false, typed: "" });
+  const [state, setState] = useState({ busy: false, error: "", typed: "" });
   const close = () => (confirmation.value = null);
   const run = async () => {
     setState((current) => ({ ...current, busy: true, error: "" }));
@@ -67,8 +65,9 @@ function ConfirmDialog({ options }: { options: Confirmation }) {
       await options.run();
       if (confirmation.value === options) close();
     } catch (error) {
-      const denied = error instanceof HttpError && error.status === 401;
-      setState((current) => ({ ...current, busy: false, denied, error: (error as Error).message }));
+      const { message } = error as Error;
+      if (confirmation.value !== options) showToast(message, "alert");
+      setState((current) => ({ ...current, busy: false, error: message }));
     }
   };
   const { request, requiredText } = options;
@@ -90,14 +89,10 @@ function ConfirmDialog({ options }: { options: Confirmation }) {
           </button>
         </p>
       )}
-      {state.denied ? (
-        <CredentialsPrompt permission={options.permission} />
-      ) : (
-        state.error && (
-          <p class="error" role="alert">
-            {state.error}
-          </p>
-        )
+      {state.error && (
+        <p class="error" role="alert">
+          {state.error}
+        </p>
       )}
       <form
         onSubmit={(event) => {
@@ -117,7 +112,7 @@ function ConfirmDialog({ options }: { options: Confirmation }) {
           </label>
         )}
         <button type="button" class="plain" onClick={close} autofocus>
-          Cancel
+          {state.busy ? "Hide" : "Cancel"}
         </button>
         <button
           class={options.kind}
@@ -130,37 +125,24 @@ function ConfirmDialog({ options }: { options: Confirmation }) {
   );
 }
 
-/** Prompts for different credentials when the current user does not have the required permission. */
-export function CredentialsPrompt({ permission }: { permission: string }) {
-  const [entered, setEntered] = useState(credentials.peek() ?? { name: "", password: "" });
-  const change = (part: Partial<Credentials>) => {
-    const current = { ...entered, ...part };
-    setEntered(current);
-    if (current.name && current.password) credentials.value = current;
-  };
+/** The text that the value dialog shows, if it is open. */
+export const shownValue = signal<string | null>(null);
+
+export function ValueDialog() {
+  const text = shownValue.value;
+  if (text === null) return null;
+  const close = () => (shownValue.value = null);
   return (
-    <fieldset class="credentials">
-      <legend>
-        This operation requires the <code>{permission}</code> permission.
-      </legend>
-      <label>
-        Username
-        <input
-          value={entered.name}
-          autocomplete="off"
-          onChange={(event) => change({ name: event.currentTarget.value })}
-        />
-      </label>
-      <label>
-        Password
-        <input
-          type="password"
-          value={entered.password}
-          autocomplete="off"
-          onChange={(event) => change({ password: event.currentTarget.value })}
-        />
-      </label>
-      <p class="soft">These credentials are kept in memory until you close this tab.</p>
-    </fieldset>
+    <Dialog label="Full value" class="value" onClose={close}>
+      <pre tabIndex={0}>{text}</pre>
+      <form>
+        <button type="button" class="plain" onClick={() => copyToClipboard(text)}>
+          Copy
+        </button>
+        <button type="button" class="plain" onClick={close} autofocus>
+          Close
+        </button>
+      </form>
+    </Dialog>
   );
 }

@@ -1,11 +1,13 @@
 // The switch that determines whether the console's writes enforce foreign keys.
 
 import { enforcesForeignKeys } from "../api/sql";
+import { isRestricted } from "../login/user";
 
 export function ForeignKeysSwitch({ disabled = false }: { disabled?: boolean }) {
   return (
     <label
       class="pick"
+      hidden={isRestricted()}
       title="Enforce foreign keys, and run actions such as ON DELETE CASCADE, for writes from this tab"
     >
       <input

@@ -1,11 +1,12 @@
 // The command palette, which finds pages, tables, nodes and actions, and the dialog that lists keyboard shortcuts.
 
 import { signal } from "@preact/signals";
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { checkConsistency, compactLog } from "../cluster/actions";
 import { consoleUrl } from "../cluster/nodes";
-import { localId, hasPermission, members } from "../cluster/state";
-import { schema } from "../data/schema";
+import { localId, members } from "../cluster/state";
+import { readSchema, schema } from "../data/schema";
+import { hasPermission } from "../login/user";
 import { Dialog } from "./dialog";
 import { toggleTheme } from "./theme";
 
@@ -60,6 +61,7 @@ export function CommandPalette() {
 function PaletteDialog() {
   const [text, setText] = useState("");
   const [activeIndex, setActiveIndex] = useState(0);
+  useEffect(() => void (schema.value ?? readSchema()), []);
   const matches = allCommands()
     .filter(({ name }) => name.toLowerCase().includes(text.toLowerCase()))
     .slice(0, 9);
@@ -119,6 +121,7 @@ const SHORTCUTS: [string, string][] = [
   ["↑ in an empty editor", "recall previous queries"],
   ["arrows, Home, End", "move in a table"],
   ["↵", "edit a cell, or show its full value"],
+  ["⇧ ↵", "insert a line break into a cell"],
   ["Del", "set a cell to NULL"],
   ["Ctrl C", "copy a cell"],
   ["Esc", "close a dialog, or leave the table"],

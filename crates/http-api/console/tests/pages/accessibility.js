@@ -80,7 +80,7 @@ async function traffic(url, signal) {
 const PAGES = {
   cluster: async (page) => {
     await page.getByRole("heading", { name: "voters are up" }).waitFor();
-    await page.getByRole("img", { name: "Memory, last 15 minutes" }).waitFor();
+    await page.getByRole("img", { name: "Memory over time" }).waitFor();
   },
   query: async (page) => {
     const editor = page.getByRole("textbox", { name: "SQL" });
@@ -96,6 +96,7 @@ const PAGES = {
     await page.getByLabel("New value").fill("returned");
     await page.keyboard.press("Enter");
     await page.getByText("1 cell changed (unsaved)").waitFor();
+    page.once("dialog", (warning) => warning.accept());
   },
   statements: async (page) => {
     const body = JSON.stringify(Array(20).fill([SQL.split(";")[0], { before: "2030" }]));
@@ -111,7 +112,7 @@ const PAGES = {
   events: async (page) => page.getByRole("table", { name: "Events" }).waitFor(),
   backup: async (page) => {
     await fetch(new URL("/quorlite/backups", page.url()), { method: "POST" }).then((response) => response.text());
-    await page.getByRole("button", { name: "Refresh" }).click();
+    await page.reload();
     await page.getByRole("button", { name: "Verify backup" }).first().waitFor();
     await page.getByRole("button", { name: "Find" }).click();
     await page.getByRole("list", { name: "Log entries, newest first" }).waitFor();
@@ -219,7 +220,6 @@ export const accessibility = {
       for (const [hash, show] of Object.entries(PAGES)) {
         await page.goto(`${url}/console/#${hash}`);
         await show(page);
-        // axe can block the page until it misses a poll, which leaves a gap in the charts.
         if (process.env.SCREENSHOT_MINUTES && !screen.viewport) await takeScreenshot(page, `${hash}-${name}`);
         found.push(...(await findViolations(page)).map((violation) => `${hash}, ${name}: ${violation}`));
       }

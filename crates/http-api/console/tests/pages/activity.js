@@ -42,6 +42,7 @@ export const activity = {
     const [, calls, , , , rows, errors, scans] = await firstRow.getByRole("cell").allTextContents();
     assert.deepEqual([calls, rows, errors, scans], ["3", "2", "0", "3"]);
     assert.doesNotMatch(await table.textContent(), /secret/);
+    assert.match(await firstRow.locator("time").textContent(), /\d\d:\d\d:\d\d \S+$/);
 
     await select.click();
     await page.getByRole("group", { name: "Plan" }).getByText("SCAN measured").waitFor();

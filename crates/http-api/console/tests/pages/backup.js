@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readdir, readFile, writeFile } from "node:fs/promises";
 import { gunzipSync, gzipSync } from "node:zlib";
+import { download } from "../steps.js";
 
 /** Passes each JSON response from a matching URL through `edit`. */
 function editResponses(page, pattern, edit) {
@@ -19,7 +20,7 @@ export const backup = {
     const page = await open(url);
     await page.getByRole("link", { name: "Backup", exact: true }).click();
     const saved = page.waitForEvent("download");
-    await page.getByRole("link", { name: "Download", exact: true }).click();
+    await page.getByRole("button", { name: "Download", exact: true }).click();
     const path = await (await saved).path();
     assert.equal((await readFile(path)).subarray(0, 15).toString(), "SQLite format 3");
 
@@ -43,7 +44,7 @@ export const backup = {
     await page.getByRole("link", { name: "Backup", exact: true }).click();
     const download = async () => {
       const saved = page.waitForEvent("download");
-      await page.getByRole("link", { name: "Download", exact: true }).click();
+      await page.getByRole("button", { name: "Download", exact: true }).click();
       return readFile(await (await saved).path());
     };
     const parseHeader = (file) => ({ isWal: file[18] === 2, hasFreePages: file.readUInt32BE(36) > 0 });
@@ -112,7 +113,7 @@ export const backup = {
     await page.getByText("More options").click();
     await page.getByLabel("wanted", { exact: true }).check();
     const saved = page.waitForEvent("download");
-    await page.getByRole("link", { name: "Download", exact: true }).click();
+    await page.getByRole("button", { name: "Download", exact: true }).click();
     const text = await readFile(await (await saved).path(), "utf8");
     assert.ok(text.includes("CREATE TABLE wanted") && !text.includes("unwanted"), text);
     const field = page.getByLabel("File to load");
@@ -212,7 +213,7 @@ export const backup = {
     await page.locator(".timeline i").first().waitFor();
     await page.locator(".timeline").click();
     const saved = page.waitForEvent("download");
-    await page.getByRole("link", { name: "Download database" }).click();
+    await page.getByRole("button", { name: "Download database" }).click();
     const file = await readFile(await (await saved).path());
     assert.equal(file.subarray(0, 15).toString(), "SQLite format 3");
     page.check();
@@ -253,7 +254,13 @@ export const backup = {
     page.check();
   },
 
-  "backup page undoes writes, and shows the command for a conflict": async ({ nodes, leader, execute, open }) => {
+  "backup page undoes writes, and resolves conflicts with new IDs or by skipping them": async ({
+    nodes,
+    leader,
+    execute,
+    select,
+    open,
+  }) => {
     const url = nodes[await leader()];
     await execute(
       url,
@@ -273,8 +280,8 @@ export const backup = {
       page.getByRole("listitem").filter({ hasText }).getByRole("button", { name: "Undo…" }).click();
     const undo = page.getByRole("button", { name: "Undo this write…" });
     await preview("id=1");
-    await page.getByText(/quorlite undo \S+ --new-ids/).waitFor();
-    assert.equal(await undo.count(), 0);
+    await page.getByText("Conflict in undone (reused id)").waitFor();
+    assert.ok(await undo.isDisabled());
     await preview("id=2");
     await page.getByText("insert 1 row, update 0, delete 0").waitFor();
     await undo.waitFor();
@@ -283,8 +290,27 @@ export const backup = {
     await page.getByRole("button", { name: "Undo these writes…" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Undo", exact: true }).click();
     await page.getByText("The undo made these changes:").waitFor();
-    const response = await fetch(`${url}/db/query?q=SELECT+name+FROM+undone`);
-    assert.deepEqual((await response.json()).results[0].values, [["later"], ["b"], ["c"]]);
+    const names = async () => (await select(url, "SELECT name FROM undone ORDER BY id")).flat();
+    assert.deepEqual(await names(), ["later", "b", "c"]);
+    await preview("id=1");
+    await page.getByLabel("Skip conflicts").waitFor();
+    await page.getByLabel("Give new IDs").check();
+    await page.getByText("assign 1 new ID").waitFor();
+    await undo.click();
+    const details = await download(page, page.getByRole("dialog").getByRole("button", { name: "Undo", exact: true }));
+    assert.match(await readFile(await details.path(), "utf8"), /undone/);
+    await page.getByText("undo-details.jsonl lists the new IDs").waitFor();
+    assert.deepEqual(await names(), ["later", "b", "c", "a"]);
+
+    await execute(url, "UPDATE undone SET name = 'oops'");
+    await execute(url, "UPDATE undone SET name = 'kept' WHERE id = 2");
+    await page.getByLabel("Statements containing").fill("oops");
+    await page.getByRole("button", { name: "Find" }).click();
+    await preview("oops");
+    await page.getByLabel("Skip conflicts").check();
+    await undo.click();
+    await download(page, page.getByRole("dialog").getByRole("button", { name: "Undo", exact: true }));
+    assert.deepEqual(await names(), ["later", "kept", "c", "a"]);
     await execute(url, "DROP TABLE undone");
     page.check();
   },

@@ -1,5 +1,6 @@
 // Tests for the Cluster page: the health headline, the node table and cluster operations.
 import assert from "node:assert/strict";
+import { goTo } from "../steps.js";
 
 export const cluster = {
   "cluster page shows the leader and the followers": async ({ nodes, leader, open }) => {
@@ -12,7 +13,7 @@ export const cluster = {
     assert.equal(await table.getByRole("row").count(), 4);
     await table.getByRole("row", { name: new RegExp(`^${leaderId}.*this node.*leader.*up to date`) }).waitFor();
     for (const title of ["Writes", "Reads", "Write latency", "Replication lag", "Disk", "Memory"])
-      await page.getByRole("img", { name: `${title}, last 15 minutes` }).waitFor();
+      await page.getByRole("img", { name: `${title} over time` }).waitFor();
     await page.getByRole("button", { name: "Raft" }).click();
     await page.getByText("commit_index", { exact: true }).waitFor();
     await page.getByRole("button", { name: "Status as JSON" }).click();
@@ -63,16 +64,7 @@ export const cluster = {
 
   "cluster page keeps each legend inside its chart": async ({ nodes, leader, open }) => {
     const page = await open(nodes[await leader()], { viewport: { width: 1280, height: 900 } });
-    await page.route(/\/metrics/, async (route) => {
-      const text = await (await route.fetch()).text();
-      await route.fulfill({ body: text.replace(/^(quorlite_raft_follower_lag_entries\{\w+=")/gm, "$1database") });
-    });
-    await page.reload();
-    await page
-      .locator("figcaption")
-      .getByText(/database\w\w/)
-      .nth(1)
-      .waitFor();
+    await page.getByRole("img", { name: "Disk over time" }).waitFor();
     for (const width of [800, 1024, 1280, 1440]) {
       await page.setViewportSize({ width, height: 900 });
       const overflowing = await page
@@ -104,21 +96,105 @@ export const cluster = {
     page.check();
   },
 
-  "cluster page charts the writes of other clients": async ({ nodes, leader, execute, open }) => {
-    const url = nodes[await leader()];
+  "cluster page charts the node's history, with the reads of all nodes": async ({
+    nodes,
+    leader,
+    execute,
+    select,
+    open,
+  }) => {
+    const leaderId = await leader();
+    const url = nodes[leaderId];
     const page = await open(url);
+    const follower = await open(nodes[Object.keys(nodes).find((id) => id !== leaderId)]);
     await execute(url, "CREATE TABLE IF NOT EXISTS beat(n INTEGER)");
     const heading = page.getByRole("heading", { name: /^An average write takes [\d.]+ ms$/ });
-    for (let n = 0; !(await heading.isVisible()); n++) await execute(url, ["INSERT INTO beat VALUES(?)", n]);
+    const reads = follower.locator("figcaption", { hasText: "all nodes" }).locator("em");
+    for (let n = 0; !(await heading.isVisible()) || !(Number.parseFloat(await reads.textContent()) > 0.5); n++) {
+      assert.ok(n < 1000, "the charts do not show the load");
+      await Promise.all([
+        execute(url, ["INSERT INTO beat VALUES(?)", n]),
+        select(url, "SELECT 1"),
+        page.waitForTimeout(50),
+      ]);
+    }
     await page.getByText("replication to a quorum").waitFor();
-    // The node stores its history, so a newly opened page has chart data immediately.
-    while ((await (await fetch(`${url}/metrics/samples`)).json()).values.length < 2) await page.waitForTimeout(200);
-    const later = await open(url);
-    const lines = later.locator("figure", { has: later.getByText("Writes") }).locator("path");
-    await lines.waitFor();
-    assert.match(await lines.getAttribute("d"), /^M.*L.*L/);
     page.check();
-    later.check();
+    follower.check();
+  },
+
+  "cluster page charts a day with clock times, and a gap only where the node was down": async ({ nodes, open }) => {
+    const page = await open(nodes.n1, { timezoneId: "Asia/Kolkata", locale: "en-US" });
+    await page.route(/\/metrics\/samples/, async (route) => {
+      const json = await (await route.fetch({ url: `${nodes.n1}/metrics/samples` })).json();
+      const since = Date.parse(new URL(route.request().url()).searchParams.get("since"));
+      const { values } = json.values.at(-1);
+      const samples = [];
+      for (let minute = -1438; minute < -30; minute += 2) {
+        const at = Date.now() + minute * 60_000;
+        const process = { ...values.process, uptime: (minute + 1440) * 60_000 };
+        const isDown = minute > -700 && minute < -600;
+        const readings = { ...values, process, "cdc.service": { fifo_size: 77 } };
+        if (!isDown && at > since + 60_000) samples.push({ timestamp: new Date(at).toISOString(), values: readings });
+      }
+      await route.fulfill({ json: { ...json, cdc_enabled: true, values: samples } });
+    });
+    await page.getByRole("button", { name: "24 h" }).click();
+    await page.locator("figcaption", { hasText: "Webhook backlog" }).getByText("77").waitFor();
+    await page.getByText("Times in GMT+5:30").waitFor();
+    const errors = page.getByRole("img", { name: "Errors over time" });
+    await errors.getByText("12:00").waitFor();
+    const lines = await errors
+      .locator("path")
+      .evaluateAll((all) => all.map((path) => [getComputedStyle(path).stroke, path.getAttribute("d")]));
+    assert.notEqual(lines[0][0], lines[1][0]);
+    assert.equal(lines[0][1].match(/M/g).length, 2);
+    await page.unrouteAll({ behavior: "wait" });
+    page.check();
+  },
+
+  "cluster page links a remedy to its pages": async ({ nodes, open }) => {
+    const page = await open(nodes.n1);
+    const path = "docs/reference/backups.md#histories";
+    const problem = {
+      name: "backup_failing",
+      severity: "critical",
+      node: "n1",
+      summary: "failing",
+      description: "none",
+      remedy: `see ${path}`,
+    };
+    await page.evaluate(() =>
+      document.head.insertAdjacentHTML("afterbegin", '<meta name="repository" content="https://example.com/a/b">'),
+    );
+    await page.route(/\/quorlite\/problems/, (route) => route.fulfill({ json: { problems: [problem] } }));
+    assert.equal(
+      await page.getByRole("link", { name: path }).getAttribute("href"),
+      `https://example.com/a/b/blob/main/${path}`,
+    );
+    await goTo(page, "Open the backup page.");
+    await page.getByRole("heading", { name: "Restore from a file" }).waitFor();
+    page.check();
+  },
+
+  "cluster page demotes and promotes a node, and shows the text of an error": async ({ nodes, leader, open }) => {
+    const leaderId = await leader();
+    const id = Object.keys(nodes).find((name) => name !== leaderId);
+    const page = await open(nodes[leaderId]);
+    const choose = async (verb) => {
+      await page.getByRole("button", { name: `Actions for ${id}` }).click();
+      await page.getByRole("menuitem", { name: verb }).click();
+      await page.getByRole("button", { name: `${verb} ${id}` }).click();
+    };
+    page.mayFail = true;
+    await page.route(/\/demote/, (route) => route.continue({ postData: '{"id":"nobody"}' }), { times: 1 });
+    await choose("Demote");
+    assert.equal(await page.getByRole("dialog").getByRole("alert").textContent(), "node not found in cluster");
+    await page.getByRole("button", { name: `Demote ${id}` }).click();
+    await page.getByRole("row", { name: new RegExp(`^${id} read replica`) }).waitFor();
+    await choose("Promote");
+    await page.getByRole("row", { name: new RegExp(`^${id} voter`) }).waitFor();
+    page.check();
   },
 
   "cluster page transfers leadership after a confirmation": async ({ nodes, leader, open }) => {
@@ -158,6 +234,7 @@ export const cluster = {
     const url = nodes[await leader()];
     await execute(url, "CREATE TABLE IF NOT EXISTS found_by_name(a)");
     const page = await open(url);
+    await page.getByRole("navigation", { name: "Pages" }).waitFor();
     for (const [key, name] of [
       ["d", "Data"],
       ["b", "Backup"],

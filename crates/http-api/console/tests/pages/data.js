@@ -1,5 +1,6 @@
 // Tests for the Data page: browsing, filtering and editing tables.
 import assert from "node:assert/strict";
+import { cell, download, goTo, type } from "../steps.js";
 
 const SCHEMA = [
   "DROP TABLE IF EXISTS parcel",
@@ -11,8 +12,6 @@ const SCHEMA = [
   "WITH RECURSIVE k(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM k WHERE i < 450) INSERT INTO parcel SELECT i, 'QL' || i, 1 + i % 2, NULL, '2026-07-31 09:' || (10 + i % 50), i % 2 FROM k",
 ];
 
-const cell = (page, line, column) => page.locator(`[data-cell="${line},${column}"]`);
-
 async function openData({ nodes, leader, execute, open }) {
   const url = nodes[await leader()];
   await execute(url, ...SCHEMA);
@@ -21,12 +20,6 @@ async function openData({ nodes, leader, execute, open }) {
   await page.getByRole("navigation", { name: "Tables" }).getByRole("link", { name: "parcel" }).click();
   await cell(page, 0, 0).waitFor();
   return { page, url };
-}
-
-async function type(page, line, column, text) {
-  await cell(page, line, column).dblclick();
-  await page.getByLabel("New value").fill(text);
-  await page.keyboard.press("Enter");
 }
 
 export const data = {
@@ -149,32 +142,66 @@ export const data = {
     page.check();
   },
 
-  "data page and download links work at an address without Sec-Fetch-Site": async (world) => {
+  "data page and downloads work at an address without Sec-Fetch-Site": async (world) => {
     // Like a LAN address, this spelling of the loopback address is not a secure context.
     const open = (url) => world.open(url.replace("127.0.0.1", "[::ffff:7f00:1]"));
     const { page } = await openData({ ...world, open });
     assert.equal(await page.evaluate(() => isSecureContext), false);
     await page.getByRole("link", { name: "Backup", exact: true }).click();
-    const [download] = await Promise.all([page.waitForEvent("download"), page.locator("a[download]").first().click()]);
-    assert.equal(await download.failure(), null);
+    const saved = await download(page, page.getByRole("button", { name: "Download", exact: true }));
+    assert.equal(await saved.failure(), null);
     page.check();
   },
 
-  "data page saves edits together and does not overwrite concurrent changes": async (world) => {
+  "data page pages through views and FTS5 tables, and shows a read-only value in full": async (world) => {
     const { page, url } = await openData(world);
-    await type(page, 0, 3, "it's here");
-    await type(page, 1, 1, "QL449b");
-    await cell(page, 2, 3).click();
-    await page.getByRole("button", { name: "Delete row 448" }).click();
-    await page.getByText("2 cells changed, 1 row deleted (unsaved)").waitFor();
-    await page.getByText("UPDATE parcel SET note = 'it''s here' WHERE id = 450 AND note IS NULL;").waitFor();
-    // Another client changes one of the rows first.
-    await world.execute(url, "UPDATE parcel SET code = 'theirs' WHERE id = 449");
-    await page.keyboard.press("Control+Enter");
-    await page.getByRole("alert").getByText("Row 449 was changed by another client and was not overwritten.").waitFor();
-    await cell(page, 1, 1).getByText("theirs").waitFor();
-    assert.equal(await cell(page, 0, 3).textContent(), "it's here");
-    assert.equal(await cell(page, 2, 0).textContent(), "447");
+    await world.execute(
+      url,
+      "CREATE VIEW wordy AS SELECT code, printf('%.400c', 'x') || 'end' AS words FROM parcel",
+      "CREATE VIRTUAL TABLE indexed_codes USING fts5(code)",
+      "INSERT INTO indexed_codes SELECT code FROM parcel",
+    );
+    await page.reload();
+    for (const name of ["indexed_codes", "wordy"]) {
+      await goTo(page, name);
+      await page.getByRole("heading", { name }).waitFor();
+      await page.getByRole("button", { name: "Next ›" }).click();
+      await cell(page, 0, 0).getByText("QL201").waitFor();
+      await page.getByRole("button", { name: "‹ Previous" }).click();
+      await page.getByText("1–200").waitFor();
+    }
+    await cell(page, 0, 1).dblclick();
+    await page
+      .getByRole("dialog")
+      .getByText(/^x{400}end$/)
+      .waitFor();
+    await world.execute(url, "DROP VIEW wordy", "DROP TABLE indexed_codes");
+    page.check();
+  },
+
+  "data page follows links with unusual names, and shows the structure at any width": async (world) => {
+    const url = world.nodes[await world.leader()];
+    await world.execute(
+      url,
+      'CREATE TABLE Vendor("Shop ID" INTEGER PRIMARY KEY, name)',
+      "CREATE TABLE [100%](vendor REFERENCES vendor)",
+      "INSERT INTO Vendor VALUES(7, 'Acme')",
+      "INSERT INTO [100%] VALUES(7)",
+    );
+    const page = await world.open(url);
+    await page.getByRole("button", { name: "Go to…" }).click();
+    await page.getByRole("option", { name: "100%" }).waitFor();
+    await page.keyboard.press("Escape");
+    await page.goto(`${url}/console/#data/100%`);
+    await cell(page, 0, 0).getByRole("link").click();
+    await cell(page, 0, 1).getByText("Acme").waitFor();
+    for (const width of [1180, 390]) {
+      await page.setViewportSize({ width, height: 844 });
+      await page.getByRole("button", { name: "Structure" }).click();
+      await page.getByRole("dialog").getByText("primary key").waitFor();
+      await page.keyboard.press("Escape");
+    }
+    await world.execute(url, "DROP TABLE [100%]", "DROP TABLE Vendor");
     page.check();
   },
 

@@ -1,5 +1,6 @@
 // Tests that kill nodes while the console is open. They run last, because they leave nodes stopped.
 import assert from "node:assert/strict";
+import { goTo, runScript } from "../steps.js";
 
 export const failover = {
   "failover: the console reports a failed leader and its successor": async ({
@@ -45,6 +46,52 @@ export const failover = {
       await controlNode("kill", follower);
       await controlNode("start", follower);
     }
+    page.check();
+  },
+
+  "failover: the console reports within five seconds that its node hangs": async ({
+    nodes,
+    leader,
+    controlNode,
+    open,
+  }) => {
+    const leaderId = await leader();
+    const follower = Object.keys(nodes).find((name) => name !== leaderId);
+    const page = await open(nodes[follower]);
+    await page.getByRole("heading", { name: "voters are up" }).waitFor();
+    await controlNode("freeze", follower);
+    try {
+      // The extra second is for the test's own delays.
+      await page.getByText("the data on this page is stale").waitFor({ timeout: 6000 });
+    } finally {
+      await controlNode("thaw", follower);
+    }
+    await page.getByRole("heading", { name: "voters are up" }).waitFor();
+    page.check();
+  },
+
+  "failover: a transaction through a follower has a true outcome after a leader change": async ({
+    nodes,
+    leader,
+    execute,
+    select,
+    open,
+  }) => {
+    const oldId = await leader();
+    const [followerId, newId] = Object.keys(nodes).filter((name) => name !== oldId);
+    await execute(nodes[oldId], "CREATE TABLE handed_over(n)");
+    const page = await open(nodes[followerId]);
+    await goTo(page, "Query");
+    await runScript(page, "BEGIN IMMEDIATE; INSERT INTO handed_over VALUES(1)");
+    await page.getByText("1 row changed.").waitFor();
+    const transfer = await fetch(`${nodes[oldId]}/leader?wait`, {
+      method: "POST",
+      body: JSON.stringify({ id: newId }),
+    });
+    assert.equal(transfer.status, 200);
+    await page.getByRole("button", { name: "Commit" }).click();
+    await page.getByText("The transaction was committed.").waitFor();
+    assert.deepEqual(await select(nodes[newId], "SELECT n FROM handed_over"), [[1]]);
     page.check();
   },
 

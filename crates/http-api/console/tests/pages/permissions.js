@@ -2,6 +2,7 @@
 // HTTPS.
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
+import { cell, goTo, logIn, type } from "../steps.js";
 
 const node = process.env.QUORLITE_SECURED;
 const file = process.env.QUORLITE_USERS;
@@ -15,14 +16,12 @@ function fetchAs(user, path, request = {}) {
   });
 }
 
-/** Sets a user's permissions, and waits until the node has reloaded the users file. */
-async function setPermissions(username, permissions) {
+/** Adds a user or changes their password, and waits until the node has reloaded the users file. */
+async function setPermissions(username, permissions, password = PASSWORD) {
   const others = JSON.parse(await readFile(file, "utf8")).filter((entry) => entry.username !== username);
-  await writeFile(file, JSON.stringify([...others, { username, password: PASSWORD, perms: permissions }]));
-  for (let granted; String(granted) !== String(permissions);) {
-    const response = await fetchAs(`${username}:${PASSWORD}`, "/quorlite/me");
-    granted = response.ok ? (await response.json()).permissions : undefined;
-  }
+  await writeFile(file, JSON.stringify([...others, { username, password, perms: permissions }]));
+  while (!(await fetchAs(`${username}:${password}`, "/quorlite/me")).ok)
+    await new Promise((resolve) => setTimeout(resolve, 500));
 }
 
 /** Opens the console as a user with the given permissions. */
@@ -34,7 +33,9 @@ async function openAs(username, permissions, { open }) {
   const created = await fetchAs(process.env.QUORLITE_USER, "/db/execute", { method: "POST", body });
   assert.equal(created.status, 200);
   await setPermissions(username, permissions);
-  return open(node, { httpCredentials: { username, password: PASSWORD }, ignoreHTTPSErrors: true });
+  const page = await open(node, { ignoreHTTPSErrors: true });
+  await logIn(page, { Username: username, Password: PASSWORD });
+  return page;
 }
 
 export const permissions = {
@@ -47,6 +48,7 @@ export const permissions = {
     await page.locator('[data-cell="0,1"]').getByText("here").waitFor();
     await page.locator('[data-cell="0,1"]').dblclick();
     assert.equal(await page.getByLabel("New value").count(), 0);
+    await page.getByRole("dialog").getByRole("button", { name: "Close" }).click();
     assert.equal(await page.getByRole("button", { name: "Insert row" }).count(), 0);
     await page.getByRole("link", { name: "Query", exact: true }).click();
     await page.getByText("reader has read-only access.").waitFor();
@@ -79,34 +81,43 @@ export const permissions = {
     await page.getByText("Viewing the query plan requires the query permission.").waitFor();
     await page.getByRole("link", { name: "Events", exact: true }).click();
     await page.getByText("This page requires the status permission.").waitFor();
+    await goTo(page, "Data");
+    await page.getByText("This page requires the query permission.").waitFor();
+    await goTo(page, "Backup");
+    await page.getByText("point-in-time recovery require the status permission").waitFor();
     page.check();
   },
 
-  "a user whose permission was revoked is prompted for credentials, which are not stored": async (world) => {
-    const page = await openAs("helper", ["snapshot", "status", "ui"], world);
-    await page.getByRole("button", { name: "Check consistency…" }).click();
-    await setPermissions("operator", [
-      "execute",
-      "query",
-      "load",
-      "backup",
-      "snapshot",
-      "status",
-      "ready",
-      "remove",
-      "leader-ops",
-      "ui",
+  "a user who is restricted to a table can browse and edit it": async (world) => {
+    const page = await openAs("clerk", ["ui", "seen:select", "seen:update"], world);
+    await cell(page, 0, 1).waitFor();
+    assert.deepEqual(await page.getByRole("navigation", { name: "Tables" }).getByRole("link").allTextContents(), [
+      "seen",
     ]);
-    await setPermissions("helper", ["status", "ui"]);
-    page.mayFail = true;
-    const dialog = page.getByRole("dialog");
-    await dialog.getByRole("button", { name: "Run check", exact: true }).click();
-    await dialog.getByText("This operation requires the").waitFor();
-    await dialog.getByLabel("Username").fill("operator");
-    await dialog.getByLabel("Password").fill(PASSWORD);
-    await dialog.getByRole("button", { name: "Run check", exact: true }).click();
-    await page.getByText("Consistency check started.").waitFor();
-    assert.equal(await page.evaluate((secret) => JSON.stringify(localStorage).includes(secret), PASSWORD), false);
+    await type(page, 0, 1, "by clerk");
+    await page.getByRole("button", { name: "Save 1 row" }).click();
+    await page.getByText("1 row changed at log index").waitFor();
+    page.check();
+  },
+
+  "a login lasts until a revocation or a logout, and only in its tab": async (world) => {
+    const page = await openAs("helper", ["execute", "query", "ui"], world);
+    await cell(page, 0, 1).waitFor();
+    await page.reload();
+    await page.getByText(/^1–\d of \d/).waitFor();
+    assert.equal(await page.evaluate(() => JSON.stringify(localStorage).includes("Basic") || document.cookie), "");
+    await type(page, 0, 1, "still unsaved");
+    await setPermissions("helper", ["execute", "query", "ui"], "changed");
+    await page.getByRole("alert").getByText("You were logged out").waitFor();
+    assert.equal(await page.getByRole("grid").count(), 0);
+    await logIn(page, { Username: "helper", Password: PASSWORD });
+    await page.getByRole("alert").getByText("The credentials are invalid").waitFor();
+    await logIn(page, { Password: "changed" });
+    await page.getByRole("button", { name: "Discard" }).click();
+    await page.getByRole("button", { name: "Logged in as helper" }).click();
+    await page.getByRole("menuitem", { name: "Log out" }).click();
+    await page.getByRole("heading", { name: "Log in" }).waitFor();
+    assert.equal(await page.evaluate(() => sessionStorage.length), 0);
     page.check();
   },
 };

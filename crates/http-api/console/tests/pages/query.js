@@ -1,14 +1,7 @@
 // Tests for the Query page: statements, parameters, transactions and large results.
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
-
-/** Replaces the editor's content. */
-async function write(page, text) {
-  const editor = page.getByRole("textbox", { name: "SQL" });
-  await editor.click();
-  await page.keyboard.press("Control+a");
-  await page.keyboard.insertText(text);
-}
+import { cell, write } from "../steps.js";
 
 /**
  * Scrolls in small steps, with a jump on every tenth step, and returns the cost of each step in milliseconds. The cost
@@ -34,7 +27,6 @@ async function scroll(page) {
 }
 
 const run = (page) => page.keyboard.press("Control+Enter");
-const cell = (page, line, column) => page.locator(`[data-cell="${line},${column}"]`);
 
 async function openQuery({ nodes, leader, open }) {
   const page = await open(nodes[await leader()]);
@@ -289,6 +281,7 @@ export const query = {
     await write(page, "BEGIN IMMEDIATE");
     await run(page);
     await page.getByText("A transaction is open.").waitFor();
+    page.once("dialog", (warning) => warning.accept());
     await page.reload();
     const startedAt = Date.now();
     await world.execute(page.url().split("/console")[0], "UPDATE stock SET n = 2");
@@ -399,7 +392,7 @@ export const query = {
     await page.getByRole("button", { name: /^Run Ctrl/ }).click();
     await page.getByRole("button", { name: "Stop" }).click();
     await page.getByText("Canceled.", { exact: true }).waitFor();
-    await page.getByText("No queries are running on this node.").waitFor();
+    await page.getByText("No queries are running.").waitFor();
     page.check();
   },
 

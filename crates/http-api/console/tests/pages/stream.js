@@ -49,5 +49,6 @@ export const stream = {
     }
     // The proxy resumed both streams, so the browser never had to reconnect.
     assert.deepEqual(await page.evaluate(() => [inserted, errors]), [[1, 2, 3], 0]);
+    await controlNode("start", "proxied-stopped");
   },
 };

@@ -11,8 +11,8 @@ use crate::tests::TestServer;
 /// Size budget for all compressed files, so that the console loads over a slow connection.
 const COMPRESSED_BYTES_MAX: usize = 250 * 1024;
 
-/// Size budget for the compressed files that the browser fetches when it first opens the console. The SQL editor and
-/// the plotting library are excluded because they are loaded on demand.
+/// Size budget for the compressed files that the browser fetches when it first opens the console. The SQL editor, the
+/// plotting library and the workbook writer are excluded because they are loaded on demand.
 const INITIAL_LOAD_BYTES_MAX: usize = 70 * 1024;
 
 #[tokio::test]
@@ -72,7 +72,8 @@ fn compressed_size_is_within_budget() {
     let bytes = |file: &super::Asset| file.compress_once().unwrap().gzip.len();
     let all: usize = ASSETS.iter().map(bytes).sum();
     assert!(all <= COMPRESSED_BYTES_MAX, "{all} bytes");
-    let is_initial = |file: &&super::Asset| !file.path.ends_with("/editor.js") && !file.path.ends_with("/plot.js");
+    let on_demand = ["/editor.js", "/plot.js", "/workbook.js"];
+    let is_initial = |file: &&super::Asset| !on_demand.iter().any(|name| file.path.ends_with(name));
     let initial: usize = ASSETS.iter().filter(is_initial).map(bytes).sum();
     assert!(initial <= INITIAL_LOAD_BYTES_MAX, "{initial} bytes");
 }
