@@ -5,6 +5,7 @@
 //! deployments send the same file, the second INSERT fails and rolls back its request. For the same reason, it is
 //! always safe to run the command again after a crash or a lost connection.
 
+mod affected_tables;
 mod down;
 mod dry_run;
 mod files;

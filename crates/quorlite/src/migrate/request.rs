@@ -3,7 +3,7 @@
 //! ```text
 //!  PRAGMA foreign_keys=OFF         otherwise DROP TABLE in a table rebuild would cascade to the child rows
 //!  INSERT INTO quorlite_migrations first, so that a client that lost the race for the migration fails immediately
-//!  record the foreign key violations
+//!  record the foreign key violations of the affected tables
 //!  the statements of the file
 //!  record them again, and fail if any of them is new
 //! ```
@@ -22,6 +22,7 @@ use serde_json::Value;
 
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit};
 use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, Upload, WRITE_BYTES_MAX};
+use crate::migrate::affected_tables::{self, SELECT_VIOLATIONS};
 use crate::migrate::files::Migration;
 use crate::migrate::missing_keys::{self, Side};
 use crate::syntax::quote_literal;
@@ -42,10 +43,6 @@ const CREATE_VIOLATION_TABLES: [&str; 2] = [
      n NOT NULL)",
     "CREATE TEMP TABLE quorlite_rowids(child COLLATE NOCASE, definition)",
 ];
-const RECORD_VIOLATIONS_BEFORE: &str =
-    "INSERT INTO temp.quorlite_violations SELECT [table], parent, [rowid], NULL, -1 FROM pragma_foreign_key_check";
-const RECORD_VIOLATIONS_AFTER: &str =
-    "INSERT INTO temp.quorlite_violations SELECT [table], parent, [rowid], NULL, 1 FROM pragma_foreign_key_check";
 /// Records the definition of each table with violations, to detect whether the migration may have changed its rowids.
 ///
 /// Rebuilding a table (copying its rows to a new table) changes the rowids, unless the table has an INTEGER PRIMARY
@@ -140,16 +137,14 @@ impl Batch {
     pub fn push_migration(&mut self, migration: &Migration, options: &Options) -> anyhow::Result<Range<usize>> {
         let start = self.push("PRAGMA foreign_keys=OFF");
         self.push_history_row(migration);
+        let statements = migration.statements()?;
         let mut keys_before = None;
         if options.checks_foreign_keys {
             self.push_with_purpose(StatementPurpose::Bookkeeping, &CREATE_VIOLATION_TABLES);
-            self.push_with_purpose(
-                StatementPurpose::FindViolations,
-                &[RECORD_VIOLATIONS_BEFORE, RECORD_DEFINITIONS],
-            );
-            keys_before = Some(self.push_key_query(Side::Before));
+            self.push(&affected_tables::record(statements.iter().map(|(_, sql)| *sql)));
+            keys_before = Some(self.push_violation_queries(Side::Before));
         }
-        for (line, sql) in migration.statements()? {
+        for (line, sql) in statements {
             self.push_with_purpose(StatementPurpose::Line(line), &[sql]);
         }
         if let Some(before) = keys_before {
@@ -157,11 +152,7 @@ impl Batch {
                 "SELECT sum(n) || ' more row(s) in ' || child || ' refer to a missing row in ' || parent \
                  FROM {NEW_VIOLATIONS} GROUP BY child, parent"
             );
-            self.push_with_purpose(
-                StatementPurpose::FindViolations,
-                &[RECORD_VIOLATIONS_AFTER, RECORD_DEFINITIONS],
-            );
-            let after = self.push_key_query(Side::After);
+            let after = self.push_violation_queries(Side::After);
             self.push_with_purpose(StatementPurpose::FindViolations, &[&describe]);
             // If there is a new foreign key violation, this statement inserts NULL into a NOT NULL column. The
             // resulting error rolls back the request.
@@ -169,15 +160,20 @@ impl Batch {
             self.push_with_purpose(StatementPurpose::FailOnNewViolations, &[&fail]);
             let guard = self.push(FAIL_ON_ANY_VIOLATION);
             self.key_checks.push(KeyCheck { before, after, guard });
-            self.push("DROP TABLE temp.quorlite_violations; DROP TABLE temp.quorlite_rowids");
+            self.push("DROP TABLE temp.quorlite_violations; DROP TABLE temp.quorlite_rowids; DROP TABLE temp.quorlite_affected");
         }
         Ok(start..self.statements.len())
     }
 
-    fn push_key_query(&mut self, side: Side) -> usize {
+    /// Appends the statements that record the violations, and returns the position of the query for their foreign keys.
+    fn push_violation_queries(&mut self, side: Side) -> usize {
+        let record = format!(
+            "INSERT INTO temp.quorlite_violations SELECT [table], parent, [rowid], NULL, {} FROM ({SELECT_VIOLATIONS})",
+            side as i8
+        );
         self.push_with_purpose(
             StatementPurpose::FindViolations,
-            &[&missing_keys::select_violated_keys(side)],
+            &[&record, RECORD_DEFINITIONS, &missing_keys::select_violated_keys(side)],
         );
         self.statements.len() - 1
     }

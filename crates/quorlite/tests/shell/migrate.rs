@@ -286,6 +286,34 @@ fn fixing_one_foreign_key_violation_does_not_hide_a_new_one() {
 }
 
 #[test]
+fn only_the_foreign_keys_that_a_file_can_affect_are_checked() {
+    let node = Node::start();
+    // Checking `mismatched` fails, which shows whether it is checked.
+    node.execute(
+        r#"CREATE TABLE "p""q"(id, code); CREATE UNIQUE INDEX by_id ON "p""q"(id); INSERT INTO "p""q" VALUES(1, 1);
+           CREATE TABLE child(p REFERENCES "P""Q"(id)); INSERT INTO child VALUES(1);
+           CREATE TABLE unrelated(v); CREATE TABLE mismatched(v REFERENCES unrelated(v));
+           CREATE TABLE queue(v); CREATE TRIGGER purge AFTER INSERT ON queue BEGIN DELETE FROM "p""q"; END;
+           CREATE VIEW inbox AS SELECT 1 AS v; CREATE TRIGGER pass INSTEAD OF INSERT ON inbox BEGIN INSERT INTO Queue VALUES(1); END"#,
+    );
+    for (sql, message) in [
+        ("INSERT INTO inbox VALUES(1)", "1 more row(s) in child"),
+        (r#"UPDATE OR IGNORE main."p""q" SET id = 2"#, "1 more row(s) in child"),
+        (r#"DROP TABLE IF EXISTS [p"q]"#, "1 more row(s) in child"),
+        (
+            "CREATE TABLE a(p REFERENCES b); INSERT INTO a VALUES(1); ALTER TABLE a RENAME TO c",
+            "1 more row(s) in c",
+        ),
+        ("DROP INDEX by_id", r#"foreign key mismatch - "child""#),
+        ("SELECT 1", r#"foreign key mismatch - "mismatched""#),
+    ] {
+        assert_error_contains(&Directory::new(&[("1.sql", sql)]).run(node.port, &[]), message);
+    }
+    let harmless = Directory::new(&[("1.sql", r#"CREATE TABLE empty(v REFERENCES "p""q"(id))"#)]);
+    assert_eq!(harmless.run(node.port, &[])["error"], Value::Null);
+}
+
+#[test]
 fn a_new_orphan_is_found_where_row_ids_do_not_identify_it() {
     let node = Node::start();
     for options in ["", "WITHOUT ROWID"] {

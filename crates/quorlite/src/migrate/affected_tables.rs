@@ -1,0 +1,50 @@
+//! Finds the tables whose foreign keys a migration can violate, so that the others need not be checked.
+//!
+//! The names come from the file, and the request then adds what only the current schema can tell: the table of a dropped
+//! index, the tables that triggers write, and the children of all of these. Each step may select too many tables.
+
+use std::collections::BTreeSet;
+
+use crate::syntax::quote_literal;
+
+/// The tokens that can precede the name of a table or an index that a statement changes.
+const PRECEDING_TOKENS: [&str; 14] = [
+    "ABORT", "EXISTS", "FAIL", "FROM", "IGNORE", "INDEX", "INTO", "ON", "REPLACE", "ROLLBACK", "TABLE", "TO", "UPDATE",
+    ".",
+];
+
+/// A query for the foreign key violations of the tables in `temp.quorlite_affected`, and of their children.
+pub const SELECT_VIOLATIONS: &str = "WITH checked AS MATERIALIZED (SELECT name FROM main.sqlite_schema t \
+    WHERE type = 'table' AND sql LIKE '%references%' AND (name COLLATE NOCASE IN temp.quorlite_affected OR \
+    EXISTS(SELECT 1 FROM pragma_foreign_key_list(t.name, 'main') WHERE [table] COLLATE NOCASE IN temp.quorlite_affected))) \
+    SELECT k.* FROM checked, pragma_foreign_key_check(checked.name, 'main') k";
+
+/// Returns the SQL that creates `temp.quorlite_affected`, with the tables that `statements` may create, change or drop.
+pub fn record<'s>(statements: impl IntoIterator<Item = &'s str>) -> String {
+    let mut names = BTreeSet::from(["''".to_owned()]);
+    let mut is_in_doubt = false;
+    for sql in statements {
+        // A query in a migration exists for the side effects of its functions.
+        is_in_doubt |= sql_syntax::begins_with(sql, &["SELECT", "VALUES"]);
+        let mut previous = "";
+        for token in sql_syntax::tokenize(sql) {
+            if sql_syntax::is_one_of(previous, &PRECEDING_TOKENS) {
+                names.insert(quote_literal(&sql_syntax::unescape_name(token)));
+            }
+            previous = token;
+        }
+    }
+    let names = Vec::from_iter(names).join("), (");
+    // A name with quotes is spelled differently in a trigger. A virtual table can write any table.
+    format!(
+        r#"CREATE TEMP TABLE quorlite_affected(name PRIMARY KEY COLLATE NOCASE);
+        WITH RECURSIVE named(name) AS (VALUES ({names})), affected(name) AS (SELECT name FROM named
+          UNION SELECT tbl_name FROM main.sqlite_schema WHERE {is_in_doubt} OR name COLLATE NOCASE IN named
+          UNION SELECT other.name FROM affected
+            JOIN main.sqlite_schema own ON own.tbl_name = affected.name COLLATE NOCASE
+              AND (own.type = 'trigger' OR own.sql LIKE 'CREATE VIRTUAL%')
+            JOIN main.sqlite_schema other ON other.type IN ('table', 'view')
+              AND (own.type = 'table' OR instr(lower(own.sql), lower(other.name)) OR other.name GLOB '*["''`]*'))
+        INSERT OR IGNORE INTO temp.quorlite_affected SELECT name FROM affected"#
+    )
+}
