@@ -228,6 +228,10 @@ impl CachedConnection {
     }
 
     fn take_cached(&self, sql: &str) -> Option<CachedStatement<'_>> {
+        // `sql` can be the rest of a long script, and hashing it for every statement would take quadratic time.
+        if sql.len() > CACHED_SQL_BYTES_MAX {
+            return None;
+        }
         let (key, raw) = self.cache.borrow_mut().remove_entry(sql)?;
         Some(CachedStatement {
             cached_connection: self,
