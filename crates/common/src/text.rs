@@ -135,6 +135,11 @@ pub fn read_file(path: impl AsRef<Path>) -> io::Result<String> {
 }
 
 /// Reads a PEM file. A bundle is a concatenation of files, and the byte order mark of each would hide its first block.
+/// The comments between the blocks can be in any encoding.
 pub fn read_pem_file(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
-    Ok(read_file(path)?.replace('\u{feff}', "").into_bytes())
+    Ok(UTF_8
+        .decode(&std::fs::read(path)?)
+        .0
+        .replace('\u{feff}', "")
+        .into_bytes())
 }

@@ -44,4 +44,6 @@ fn every_part_of_a_pem_bundle_may_have_a_byte_order_mark() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, "\u{feff}-----BEGIN A\n\u{feff}-----BEGIN B\n").unwrap();
     assert_eq!(read_pem_file(&file).unwrap(), b"-----BEGIN A\n-----BEGIN B\n");
+    std::fs::write(&file, b"# Z\xfcrich\n-----BEGIN A\n").unwrap();
+    assert!(read_pem_file(&file).unwrap().ends_with(b"rich\n-----BEGIN A\n"));
 }
