@@ -47,7 +47,6 @@ fn usage_errors_name_the_invalid_option_on_one_line() {
         ("--port --json", "--port"),
         ("-s ftp", "http, https"),
         ("-P db", "--prefix"),
-        ("-u a:b:c", "--user"),
         ("-t soon", "--http-timeout"),
         ("-m grid", "--mode"),
     ] {

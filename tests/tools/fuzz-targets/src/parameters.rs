@@ -220,9 +220,7 @@ fn check_round_trip(row: &[Cell]) {
         flow = results.end(ResultEnd::Complete, std::time::Duration::ZERO);
     }
     assert_eq!(flow, ControlFlow::Continue(()));
-    let Ok(json) = results.finish(&ResponseTail::default()) else {
-        panic!("could not serialize {row:?} as JSON");
-    };
+    let json = results.finish(&ResponseTail::default());
     let text = String::from_utf8_lossy(&json);
     let values = text
         .split_once("\"values\":[[")
