@@ -369,7 +369,7 @@ async fn permission_grants_only_its_own_routes() {
     for name in PERMISSION_NAMES {
         let authorization = format!("Basic {}", STANDARD.encode(format!("{name}:x")));
         for (path, permission) in PERMISSIONS {
-            let target = request_path_for(path, *permission);
+            let target = *path;
             // No protected endpoint supports this method, so the status depends only on the permission.
             let method = Method::from_bytes(b"PROPFIND").unwrap();
             if ApiRoute::find(target, &method).map(|route| route.permission) != Some(*permission) {
