@@ -47,6 +47,7 @@ export function CellEditor({ box, text, onChange, onClose }: Props) {
         ref={field}
         class="mono"
         aria-label="New value"
+        style={{ maxHeight: `min(30vh, ${innerHeight - box.top - 4}px)` }}
         defaultValue={text}
         spellcheck={false}
         onKeyDown={onKeyDown}

@@ -60,10 +60,8 @@ export async function saveEdits(table: string): Promise<void> {
     if (error instanceof UnknownOutcomeError)
       return setSaveState(table, { error: message, unconfirmed: { batch, key } });
     const hasConflict = cause === "condition_failed" && (await markConflicts(batch).catch(() => false));
-    setSaveState(table, {
-      error: `${hasConflict ? "Another client has changed these rows." : message}\nNo changes were saved.`,
-    });
-    if (!hasConflict) return;
+    if (!hasConflict) return setSaveState(table, { error: `${message}\nNo changes were saved.` });
+    setSaveState(table, {});
   }
   await readSchema();
 }

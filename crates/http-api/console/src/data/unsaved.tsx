@@ -52,7 +52,9 @@ export function UnsavedEdits({ table }: { table: string }) {
   }, [table]);
   const unsaved = editsForTable(table);
   if (unsaved.length === 0) return null;
-  const { isRunning, error } = saves.value.get(table) ?? {};
+  const hasConflict = unsaved.some((edit) => edit.conflict !== undefined);
+  const { isRunning, error = hasConflict && "Another client has changed these rows. No changes were saved." } =
+    saves.value.get(table) ?? {};
   const cells = unsaved.reduce((sum, edit) => sum + (edit.isDeleted ? 0 : edit.changes.size), 0);
   const deletedRows = unsaved.filter((edit) => edit.isDeleted).length;
   const summary = [

@@ -2,6 +2,7 @@
 // documentation.
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
 
 const AXE = await readFile(new URL("../../node_modules/axe-core/axe.min.js", import.meta.url), "utf8");
 const SCREENSHOT_DIR = new URL("../../../../../docs/console/", import.meta.url).pathname;
@@ -145,6 +146,13 @@ async function takeScreenshot(page, name) {
     new MutationObserver(replacePaths).observe(document.body, { subtree: true, childList: true, characterData: true });
   });
   await page.screenshot({ path: `${SCREENSHOT_DIR}${name}.png` });
+  // The narrower screenshots are only for a review of the layout.
+  const original = page.viewportSize();
+  for (const width of [1024, 390]) {
+    await page.setViewportSize({ width, height: 844 });
+    await page.screenshot({ path: `${tmpdir()}/quorlite-console-${name}-${width}.png` });
+  }
+  await page.setViewportSize(original);
 }
 
 const SCREENS = [
