@@ -80,6 +80,7 @@ func batches(conn *gorqlite.Connection) {
 	check(err != nil && len(results) == 2, "a batch with an error: %v, %d results", err, len(results))
 	var statementError *gorqlite.StatementError
 	check(errors.As(err, &statementError) && statementError.Message == "UNIQUE constraint failed: t.id", "statement error %v", err)
+	check(isDuplicateKey(err), "result codes of %v", err)
 	count := must(conn.QueryOne("SELECT count(*) FROM t"))
 	var n int64
 	count.Next()
@@ -130,6 +131,13 @@ func driver(url string) {
 	rows.Close()
 	_, err := db.Exec("INSERT INTO d(id) VALUES(1)")
 	check(err != nil && strings.Contains(err.Error(), "UNIQUE constraint failed: d.id"), "driver %v", err)
+	check(isDuplicateKey(err), "the driver's result codes of %v", err)
+}
+
+// isDuplicateKey reports whether err has the codes SQLITE_CONSTRAINT and SQLITE_CONSTRAINT_PRIMARYKEY.
+func isDuplicateKey(err error) bool {
+	failure, ok := errors.AsType[*gorqlite.StatementError](err)
+	return ok && failure.SQLite != nil && failure.SQLite.Code == 19 && failure.SQLite.ExtendedCode == 1555
 }
 
 // killLeader makes the runner kill the leader with SIGKILL. It returns when the other two nodes have elected a new one.
