@@ -27,9 +27,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
 use std::time::{Duration, SystemTime};
 
-use chrono::{NaiveDate, Utc};
 use common::client_network;
 use common::grants::{TableAction, TableGrants};
+use jiff::civil::Date;
 use parking_lot::{Mutex, RwLock};
 use ring::digest::{Digest, SHA256, digest};
 use ring::hmac::{HMAC_SHA256, Key};
@@ -208,7 +208,7 @@ impl AccessControl {
         file.current_users();
         Some(UsersRevision {
             loaded_at: file.with_loaded(|loaded| loaded.loaded_at),
-            day: Utc::now().date_naive(),
+            day: common::utc::today(),
         })
     }
 
@@ -338,7 +338,7 @@ impl fmt::Debug for AccessControl {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UsersRevision {
     loaded_at: std::time::Instant,
-    day: NaiveDate,
+    day: Date,
 }
 
 /// The reason why a request was denied.

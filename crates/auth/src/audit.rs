@@ -12,8 +12,8 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::time::SystemTime;
 
-use chrono::{SecondsFormat, Utc};
 use common::secrets::hide_secrets;
+use common::utc;
 use parking_lot::Mutex;
 use serde::Serialize;
 use tracing::warn;
@@ -102,7 +102,7 @@ impl AuditLog {
         suppressed_failures: u64,
     ) {
         let record = AuditRecord {
-            time: Utc::now().to_rfc3339_opts(SecondsFormat::Secs, true),
+            time: utc::format(utc::now(), 0),
             user,
             client,
             action,

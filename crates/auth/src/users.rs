@@ -33,8 +33,8 @@ use std::time::Duration;
 use argon2::Argon2;
 use argon2::password_hash::phc::PasswordHash;
 use argon2::password_hash::{PasswordHasher, PasswordVerifier};
-use chrono::{NaiveDate, Utc};
 use common::grants::{TableAction, TableGrants};
+use jiff::civil::Date;
 use parking_lot::Mutex;
 use ring::digest::{SHA256, digest};
 use ring::hmac::{self, Key, Tag};
@@ -168,13 +168,13 @@ impl PartialEq for StoredPassword {
 struct Token {
     grant: Grant,
     /// The last day on which the token is valid, in UTC, or `None` if the token never expires.
-    last_day: Option<NaiveDate>,
+    last_day: Option<Date>,
     expiry_logged_at: Mutex<Option<Instant>>,
 }
 
 impl Token {
     fn is_current(&self) -> bool {
-        self.last_day.is_none_or(|last| Utc::now().date_naive() <= last)
+        self.last_day.is_none_or(|last| common::utc::today() <= last)
     }
 }
 
@@ -470,7 +470,7 @@ impl Users {
         let last_day = expires.map(|date| {
             date.parse()
                 .ok()
-                .filter(|day: &NaiveDate| day.to_string() == date)
+                .filter(|day: &Date| day.to_string() == date)
                 .ok_or_else(|| format!("\"expires\" for user {name} must be a date such as 2030-12-31"))
         });
         let last_day = last_day.transpose()?;

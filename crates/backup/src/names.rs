@@ -15,7 +15,8 @@
 
 use std::str::Split;
 
-use chrono::{DateTime, NaiveDateTime};
+use common::utc;
+use jiff::civil::DateTime;
 use store::history::{ClusterId, HistoryId, Lineage, Origin, Point, Repair, Timeline, TimelineId};
 use store::node::archive::release_versions;
 use store::node::backup::Revision;
@@ -506,15 +507,15 @@ pub(crate) fn format_path(configured: &str, dir: &str, name: &str) -> String {
 }
 
 pub(crate) fn format_stamped_name(stamp: u64, configured: &str) -> String {
-    let time = DateTime::from_timestamp_micros(stamp_to_us(stamp)).unwrap_or_default();
-    format!("{}_{configured}", time.format(STAMP_FORMAT))
+    let time = utc::from_micros(stamp_to_us(stamp));
+    format!("{}_{configured}", time.strftime(STAMP_FORMAT))
 }
 
 /// Splits a name such as `20260731235959_main.sqlite` into its timestamp, in seconds since the Unix epoch, and the rest.
 pub(crate) fn parse_stamped_name(name: &str) -> Option<(u64, &str)> {
     let (stamp, rest) = name.split_at_checked(STAMP_LENGTH)?;
-    let time = NaiveDateTime::parse_from_str(stamp, STAMP_FORMAT).ok()?;
-    let seconds = u64::try_from(time.and_utc().timestamp()).ok()?;
+    let time = DateTime::strptime(STAMP_FORMAT, stamp).ok()?;
+    let seconds = u64::try_from(utc::to_micros(time)).ok()? / 1_000_000;
     let rest = rest.strip_prefix('_')?;
     (format_stamped_name(seconds, rest) == name).then_some((seconds, rest))
 }
@@ -529,8 +530,8 @@ fn stamp_to_us(stamp: u64) -> i64 {
 }
 
 fn format_time(time_us: i64) -> String {
-    let time = DateTime::from_timestamp_micros(time_us.clamp(0, TIME_MAX_US)).unwrap_or_default();
-    time.format(TIME_FORMAT).to_string()
+    let time = utc::from_micros(time_us.clamp(0, TIME_MAX_US));
+    time.strftime(TIME_FORMAT).to_string()
 }
 
 /// The remaining fields of a name.
@@ -561,8 +562,10 @@ impl<'n> Fields<'n> {
     }
 
     fn read_time(&mut self) -> Option<i64> {
-        let time = NaiveDateTime::parse_from_str(self.0.next()?, TIME_FORMAT).ok()?;
-        Some(time.and_utc().timestamp_micros())
+        let text = self.0.next()?;
+        let time_us = utc::to_micros(DateTime::strptime(TIME_FORMAT, text).ok()?);
+        // The parser accepts any number of decimal places.
+        (format_time(time_us) == text).then_some(time_us)
     }
 
     fn finish<T>(mut self, parsed: T) -> Option<T> {

@@ -14,11 +14,11 @@ use std::fs::File;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use chrono::{DateTime, Utc};
 use common::responses::recovery::{
     DrillReport, Listing, PlanSummary, RestorePoint, RestoreReport, SearchReport, TableRestoreReport,
 };
 use common::responses::task::Stage;
+use common::utc;
 use futures_util::TryStreamExt;
 use protocol::entry::{LoadFormat, SettingsChange};
 use protocol::request::{ReadLevel, ReplyOutcome, WriteReply};
@@ -892,7 +892,7 @@ fn lacks_backup(reader: &Reader<'_>, last: &CompletedBackup) -> bool {
 }
 
 fn reject_missing_backup(catalog: &Catalog, last: &CompletedBackup) -> Rejection {
-    let time = format_seconds(DateTime::<Utc>::from(last.time).timestamp_micros());
+    let time = utc::format(utc::from_system_time(last.time), 0);
     RejectionReason::Unrestorable.reject(format!(
         "the cluster's last backup, from {time}, is missing or corrupt at {}; check that all nodes use the same storage, \
          and that nothing else deletes from it",

@@ -3,15 +3,16 @@
 //! rustls reports an expired certificate with Unix times, which an operator would have to convert by hand. HTTP clients
 //! wrap that error in private types, so this module rewrites the message instead of matching the error's type.
 
-use chrono::{DateTime, SecondsFormat};
+use jiff::SignedDuration;
+
+use crate::utc;
 
 /// Formats seconds since the Unix epoch, e.g. as `2030-12-31T23:59:59Z`.
 pub fn format_unix_time(time_s: u64) -> String {
-    let time = i64::try_from(time_s).ok().and_then(|s| DateTime::from_timestamp(s, 0));
-    time.map_or_else(
-        || time_s.to_string(),
-        |time| time.to_rfc3339_opts(SecondsFormat::Secs, true),
-    )
+    let time = i64::try_from(time_s)
+        .ok()
+        .and_then(|s| utc::from_duration(SignedDuration::from_secs(s)));
+    time.map_or_else(|| time_s.to_string(), |time| utc::format(time, 0))
 }
 
 /// Replaces the Unix times in rustls's errors about a certificate that has expired or is not valid yet. Returns any

@@ -1,5 +1,5 @@
 //! Small utilities that any crate may use. Sharing them makes the server and the command-line tools accept the same
-//! syntax and report errors in the same way. For calendar dates, use `chrono` directly.
+//! syntax and report errors in the same way.
 
 pub mod certificate_time;
 pub mod cli_docs;
@@ -16,6 +16,7 @@ pub mod sqlite_header;
 pub mod state_file;
 pub mod terminal;
 pub mod text;
+pub mod utc;
 
 use std::error::Error;
 use std::net::{IpAddr, Ipv6Addr};

@@ -10,8 +10,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chrono::{DateTime, SecondsFormat, Utc};
 use common::state_file::StateFileFormat;
+use common::utc;
 use metrics::Registry;
 use parking_lot::Mutex;
 use prost::Message;
@@ -89,9 +89,9 @@ impl Sample {
 
     /// Returns an element of `values` in a response of `/metrics/samples`.
     pub fn to_json(&self) -> Value {
-        let time = DateTime::from_timestamp_micros(self.time_us).unwrap_or_default();
+        let time = utc::from_micros(self.time_us);
         let groups = group_values(&self.decode_values());
-        let mut sample = json!({"timestamp": time.to_rfc3339_opts(SecondsFormat::Micros, true), "values": groups});
+        let mut sample = json!({"timestamp": utc::format(time, 6), "values": groups});
         if !groups.contains_key("raft") {
             sample["errors"] = json!({"raft": "store not open"});
         }
@@ -139,7 +139,7 @@ impl History {
     /// Records the current readings. May block.
     pub fn record_sample(&self) {
         let values = read_all(&Snapshot::take(&self.registry));
-        self.push(Sample::new(Utc::now().timestamp_micros(), values));
+        self.push(Sample::new(utc::to_micros(utc::now()), values));
     }
 
     /// Appends `newest`, and removes the samples that are no longer kept.

@@ -15,9 +15,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use chrono::{SecondsFormat, Utc};
 use common::duration::format_duration;
 use common::text::read_pem_file;
+use common::utc;
 use metrics::{Counter, Registry};
 use net::tls::{self, TrustStore};
 use opentelemetry_proto::tonic::collector::metrics::v1::metrics_service_client::MetricsServiceClient;
@@ -131,7 +131,7 @@ impl Exporter {
 
     async fn export_and_record(&self) {
         let result = tokio::time::timeout(self.timeout, self.export()).await;
-        let now = json!(Utc::now().to_rfc3339_opts(SecondsFormat::Millis, true));
+        let now = json!(utc::format(utc::now(), 3));
         let mut last_outcomes = self.last_outcomes.lock();
         match result.unwrap_or_else(|_| Err("the collector did not respond in time".into())) {
             Ok(()) => {

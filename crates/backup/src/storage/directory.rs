@@ -8,7 +8,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use chrono::Utc;
 use common::config_file::{ConfigObject, ConfigResult};
 use futures_util::TryStreamExt;
 use serde_json::json;
@@ -137,7 +136,7 @@ impl Directory {
         remove_abandoned_files(&self.dir);
         let metadata = json!({
             "id": index.to_string(),
-            "timestamp": Utc::now().timestamp_millis(),
+            "timestamp": jiff::Timestamp::now().as_millisecond(),
             "name": self.dir.join(name).to_string_lossy(),
         });
         let put = self.put(METADATA_FILE, single_chunk(metadata.to_string())).await;

@@ -112,7 +112,7 @@ pub fn create_key_file(path: &Path) -> Result<String, Error> {
     let secret = key.to_string();
     let write = || {
         let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
-        let now = chrono::Utc::now().format("%Y-%m-%dT%H:%M:%SZ");
+        let now = common::utc::format(common::utc::now(), 0);
         let secret = secret.expose_secret();
         writeln!(file, "# created: {now}\n# public key: {public}\n{secret}")?;
         file.sync_all()?;

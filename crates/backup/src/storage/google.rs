@@ -161,7 +161,7 @@ impl GoogleBucket {
     }
 
     async fn put_in_single_request(&self, metadata: &Value, bytes: &[u8]) -> io::Result<()> {
-        let boundary = format!("quorlite-{}", chrono::Utc::now().timestamp_micros());
+        let boundary = format!("quorlite-{}", crate::timestamp::now_us());
         let head = format!(
             "--{boundary}\r\nContent-Type: application/json; charset=UTF-8\r\n\r\n{metadata}\r\n\
              --{boundary}\r\nContent-Type: application/octet-stream\r\n\r\n"

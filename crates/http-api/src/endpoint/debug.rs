@@ -3,7 +3,6 @@
 
 use std::time::SystemTime;
 
-use chrono::DateTime;
 use common::duration::format_duration;
 use hyper::StatusCode;
 use hyper::header::{CACHE_CONTROL, HeaderMap, HeaderValue};
@@ -114,8 +113,8 @@ async fn handle_samples(request: &mut ApiRequest) -> HandlerResult {
 
 /// Returns the samples that the parameters `at` and `since` select.
 fn select_samples(request: &ApiRequest) -> Result<Vec<Sample>, Box<ApiResponse>> {
-    let parse_time_us = |name: &str, text: &str| match DateTime::parse_from_rfc3339(text) {
-        Ok(time) => Ok(time.timestamp_micros()),
+    let parse_time_us = |name: &str, text: &str| match text.parse::<jiff::Timestamp>() {
+        Ok(time) => Ok(time.as_microsecond()),
         Err(_) => Err(Box::new(ApiResponse::failure(
             StatusCode::BAD_REQUEST,
             format!("{name} must be an RFC3339 timestamp"),

@@ -6,7 +6,9 @@
 use std::time::{Duration, SystemTime};
 
 use base64::Engine;
-use chrono::{DateTime, Datelike, NaiveDate, NaiveDateTime, NaiveTime, Timelike, Utc};
+use common::utc;
+use jiff::SignedDuration;
+use jiff::civil::{Date, DateTime, Time};
 use memory::{Exhausted, OutputBuffer, Share};
 use serde_json::Value;
 
@@ -261,27 +263,15 @@ impl From<bool> for Pretty {
     }
 }
 
-/// How [`push_string`] handles each byte value: 0 = copy the byte, 1 = escape it, 2 = decode it as part of a multibyte
-/// UTF-8 sequence.
-static BYTE_CLASSES: [u8; 256] = {
-    let mut table = [0; 256];
-    let mut byte = 0;
-    while byte < 0x20 {
-        table[byte] = 1;
-        byte += 1;
-    }
-    table[b'"' as usize] = 1;
-    table[b'\\' as usize] = 1;
-    table[b'<' as usize] = 1;
-    table[b'>' as usize] = 1;
-    table[b'&' as usize] = 1;
-    let mut byte = 0x80;
-    while byte < 0x100 {
-        table[byte] = 2;
-        byte += 1;
-    }
-    table
-};
+/// Returns the position of the first byte that must be escaped, or that belongs to a multibyte UTF-8 sequence.
+#[inline]
+fn find_special_byte(text: &[u8]) -> Option<usize> {
+    let is_special = |byte: &u8| !(0x20..0x80).contains(byte) | matches!(byte, b'"' | b'\\' | b'<' | b'>' | b'&');
+    // The compiler turns a test of a whole block into vector instructions, but not a loop that can end at any byte.
+    let is_plain = |block: &&[u8; 16]| block.iter().fold(0, |found, byte| found | u8::from(is_special(byte))) == 0;
+    let skipped = text.as_chunks().0.iter().take_while(is_plain).count() * 16;
+    text[skipped..].iter().position(is_special).map(|at| skipped + at)
+}
 
 /// Appends `bytes` as a base64-encoded JSON string.
 pub fn push_base64(out: &mut OutputBuffer, engine: &impl Engine, bytes: &[u8]) {
@@ -309,7 +299,7 @@ pub fn push_string(out: &mut OutputBuffer, text: &[u8]) {
 pub(super) fn push_unquoted_string(out: &mut OutputBuffer, text: &[u8]) {
     let mut rest = text;
     while !out.has_failed()
-        && let Some(at) = rest.iter().position(|byte| BYTE_CLASSES[usize::from(*byte)] != 0)
+        && let Some(at) = find_special_byte(rest)
     {
         let (plain, special) = rest.split_at(at);
         out.extend_from_slice(plain);
@@ -467,18 +457,18 @@ const TIMESTAMP_SECONDS_MAX: u64 = 1_000_000_000_000;
 /// Unix epoch, or milliseconds if its magnitude exceeds `TIMESTAMP_SECONDS_MAX`. Returns `None` if the year does not have
 /// four digits.
 pub fn format_integer_timestamp(value: i64) -> Option<String> {
-    let time = if value.unsigned_abs() > TIMESTAMP_SECONDS_MAX {
-        DateTime::from_timestamp_millis(value)
+    let since_epoch = if value.unsigned_abs() > TIMESTAMP_SECONDS_MAX {
+        SignedDuration::from_millis(value)
     } else {
-        DateTime::from_timestamp(value, 0)
+        SignedDuration::from_secs(value)
     };
-    let time = time.filter(|time| (0..=9999).contains(&time.year()));
-    Some(format_rfc3339(time?.naive_utc(), "Z"))
+    let time = utc::from_duration(since_epoch).filter(|time| time.year() >= 0);
+    Some(format_rfc3339(time?, "Z"))
 }
 
 /// Formats a system time as RFC 3339, with nanosecond precision.
 pub fn format_time(time: SystemTime) -> String {
-    format_rfc3339(DateTime::<Utc>::from(time).naive_utc(), "Z")
+    format_rfc3339(utc::from_system_time(time), "Z")
 }
 
 /// Converts text from a `date`, `datetime` or `timestamp` column to RFC 3339, as Go's `time` package would. Accepts the
@@ -490,32 +480,23 @@ pub fn format_text_timestamp(text: &[u8]) -> Option<String> {
 }
 
 /// Formats a time like Go's `RFC3339Nano`, which omits the trailing zeros of the fraction. `zone` is `Z` or an offset.
-fn format_rfc3339(time: NaiveDateTime, zone: &str) -> String {
-    let year = time.year();
-    let month = time.month();
-    let day = time.day();
-    let hour = time.hour();
-    let minute = time.minute();
-    let second = time.second();
-    let fraction = format!(".{:09}", time.nanosecond());
-    let fraction = fraction.trim_end_matches('0').trim_end_matches('.');
-    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}{fraction}{zone}")
+fn format_rfc3339(time: DateTime, zone: &str) -> String {
+    format!("{time}{zone}")
 }
 
-/// A parser for timestamps, which contains the text that has not been read yet. The `chrono` crate's parser is not used
+/// A parser for timestamps, which contains the text that has not been read yet. The `jiff` crate's parser is not used
 /// because it does not accept the same formats as Go's parser, e.g. for one-digit months.
 struct TimeParser<'a>(&'a [u8]);
 
 impl<'a> TimeParser<'a> {
     /// Reads all of the text. Returns the local time and its zone, which is `Z` or an offset such as `+01:00`.
-    fn read_timestamp(&mut self) -> Option<(NaiveDateTime, &'a str)> {
-        let date = NaiveDate::from_ymd_opt(
-            self.read_number(4)?.cast_signed(),
-            self.skip_separator(b"-")?.read_number(2)?,
-            self.skip_separator(b"-")?.read_number(2)?,
-        )?;
+    fn read_timestamp(&mut self) -> Option<(DateTime, &'a str)> {
+        let year = self.read_number(4)?.try_into().ok()?;
+        let month = self.skip_separator(b"-")?.read_number(2)?.try_into().ok()?;
+        let day = self.skip_separator(b"-")?.read_number(2)?.try_into().ok()?;
+        let date = Date::new(year, month, day).ok()?;
         if self.0.is_empty() {
-            return Some((date.and_time(NaiveTime::MIN), "Z"));
+            return Some((date.into(), "Z"));
         }
         let hour = self.skip_separator(b" T")?.read_hour()?;
         let minute = self.skip_separator(b":")?.read_number(2)?;
@@ -523,7 +504,8 @@ impl<'a> TimeParser<'a> {
             [] => 0,
             _ => self.skip_separator(b":")?.read_number(2)?,
         };
-        let time = date.and_hms_nano_opt(hour, minute, second, self.read_fraction())?;
+        let [hour, minute, second] = [hour, minute, second].map(|number| i8::try_from(number).unwrap_or(i8::MAX));
+        let time = date.to_datetime(Time::new(hour, minute, second, self.read_fraction().cast_signed()).ok()?);
         if matches!(self.0, b"" | b"+00:00" | b"-00:00") {
             return Some((time, "Z"));
         }

@@ -10,11 +10,11 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, anyhow, bail, ensure};
 use auth::Permissions;
 use auth::users::WILDCARD_USER;
-use chrono::{NaiveDate, Utc};
 use clap::builder::{NonEmptyStringValueParser, PossibleValuesParser};
 use common::grants::TableAction;
 use common::setup_directory::{DEFINITION_FILE, SERVICE_SETTINGS_FILE};
 use common::terminal::{format_columns, read_password};
+use jiff::civil::Date;
 use serde_json::{Value, json};
 
 use super::files::{
@@ -102,7 +102,7 @@ struct SecretArguments {
     token: bool,
     /// The last day on which the token is valid, in UTC, e.g. 2030-12-31.
     #[arg(long, value_name = "DATE", requires = "token", value_parser = parse_last_day)]
-    expires: Option<NaiveDate>,
+    expires: Option<Date>,
     /// Read a password from standard input, or prompt for it, instead of generating one.
     #[arg(long, conflicts_with_all = ["token", "expires"])]
     password_stdin: bool,
@@ -128,9 +128,9 @@ fn parse_grant(text: &str) -> Result<String, &'static str> {
     grant.ok_or("expected a table, a colon, and select, insert, update or delete")
 }
 
-fn parse_last_day(text: &str) -> Result<NaiveDate, &'static str> {
-    match text.parse::<NaiveDate>() {
-        Ok(day) if day >= Utc::now().date_naive() => Ok(day),
+fn parse_last_day(text: &str) -> Result<Date, &'static str> {
+    match Date::strptime("%Y-%m-%d", text) {
+        Ok(day) if day >= common::utc::today() => Ok(day),
         Ok(_) => Err("the date is in the past"),
         Err(_) => Err("expected a date such as 2030-12-31"),
     }

@@ -12,7 +12,7 @@ use std::fmt;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use auth::users::{self, Users, WILDCARD_USER};
 use auth::{Permission, Permissions};
-use chrono::{NaiveDate, Utc};
+use jiff::civil::Date;
 use ring::hmac::{HMAC_SHA256, Key};
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
@@ -183,12 +183,7 @@ impl UsersFile {
     }
 
     /// Adds a token with the access rights of the user's other tokens. Without `expires`, it inherits the expiry date.
-    pub(super) fn add_next_token(
-        &mut self,
-        name: &str,
-        token: Secret,
-        expires: Option<NaiveDate>,
-    ) -> Result<UserChange> {
+    pub(super) fn add_next_token(&mut self, name: &str, token: Secret, expires: Option<Date>) -> Result<UserChange> {
         let mut entry = self.require_newest_token(name)?.clone();
         if let Some(date) = expires {
             entry.set_field("expires", date.to_string())?;
@@ -366,8 +361,8 @@ impl UserEntry {
         let last_day = self
             .field("expires")
             .as_str()
-            .and_then(|date| date.parse::<NaiveDate>().ok());
-        last_day.is_some_and(|day| day < Utc::now().date_naive())
+            .and_then(|date| date.parse::<Date>().ok());
+        last_day.is_some_and(|day| day < common::utc::today())
     }
 
     fn set_hash(&mut self, secret: &Secret) -> Result<()> {

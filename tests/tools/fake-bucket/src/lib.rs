@@ -11,8 +11,8 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use chrono::{DateTime, SecondsFormat, Utc};
 use http_wire::Response;
+use jiff::Timestamp;
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use serde_json::{Map, Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
@@ -93,7 +93,7 @@ pub struct Object {
 struct State {
     objects: BTreeMap<String, Object>,
     /// The time when each object was stored.
-    times: BTreeMap<String, DateTime<Utc>>,
+    times: BTreeMap<String, Timestamp>,
     /// Incomplete multipart uploads, by upload ID.
     incomplete_uploads: BTreeMap<usize, (Object, BTreeMap<usize, Vec<u8>>)>,
     uploads_started: usize,
@@ -380,13 +380,13 @@ async fn serve_connection(stream: TcpStream, state: &Mutex<State>) -> io::Result
 
 impl State {
     fn store_object(&mut self, key: String, object: Object) {
-        self.times.insert(key.clone(), Utc::now());
+        self.times.insert(key.clone(), Timestamp::now());
         self.objects.insert(key, object);
     }
 
     /// Returns an object's modification time in RFC 3339 format.
     fn modified_time(&self, key: &str) -> String {
-        self.times[key].to_rfc3339_opts(SecondsFormat::Millis, true)
+        format!("{:.3}", self.times[key])
     }
 
     fn take_fault_for(&mut self, request: &Request) -> Option<Fault> {

@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 use std::{fmt, io};
 
 use async_trait::async_trait;
-use chrono::{DateTime, TimeDelta, Utc};
 use common::config_file::{ConfigObject, ConfigResult};
+use jiff::{SignedDuration, Timestamp};
 use object_store::CredentialProvider;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, AwsCredential};
 use object_store::client::{HttpClient, HttpConnector, HttpRequestBody};
@@ -28,7 +28,7 @@ use crate::storage::credentials::BucketAccess;
 use crate::storage::transport::{Transport, client_options};
 
 /// How long before their expiration temporary credentials are renewed.
-const RENEWAL_MARGIN: TimeDelta = TimeDelta::minutes(5);
+const RENEWAL_MARGIN: SignedDuration = SignedDuration::from_mins(5);
 
 const PROCESS_TIMEOUT: Duration = Duration::from_secs(60);
 const PROCESS_POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -175,7 +175,7 @@ struct Provider {
 #[derive(Clone)]
 struct IssuedCredential {
     credential: Arc<AwsCredential>,
-    expires_at: DateTime<Utc>,
+    expires_at: Timestamp,
 }
 
 #[async_trait]
@@ -184,7 +184,11 @@ impl CredentialProvider for Provider {
 
     async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {
         let mut issued = self.issued.lock().await;
-        let find_valid = |margin| issued.clone().filter(|issued| Utc::now() + margin < issued.expires_at);
+        let find_valid = |margin| {
+            issued
+                .clone()
+                .filter(|issued| Timestamp::now() + margin < issued.expires_at)
+        };
         if let Some(valid) = find_valid(RENEWAL_MARGIN) {
             return Ok(valid.credential);
         }
@@ -199,7 +203,7 @@ impl CredentialProvider for Provider {
             } => query_container(client, url, environment).await,
         };
         let current = fetched.or_else(|source| {
-            find_valid(TimeDelta::zero()).ok_or(object_store::Error::Generic { store: "S3", source })
+            find_valid(SignedDuration::ZERO).ok_or(object_store::Error::Generic { store: "S3", source })
         })?;
         Ok(Arc::clone(&issued.insert(current).credential))
     }
@@ -265,9 +269,7 @@ fn parse_issued(place: &str, json: &[u8], token_field: &str) -> Result<IssuedCre
     let fields: Value = serde_json::from_slice(json).map_err(|_| format!("{place} returned invalid JSON"))?;
     let [key, secret] = ["AccessKeyId", "SecretAccessKey"].map(|name| fields[name].as_str().unwrap_or_default());
     let token = fields[token_field].as_str().filter(|token| !token.is_empty());
-    let expires_at = fields["Expiration"]
-        .as_str()
-        .map_or(Ok(DateTime::<Utc>::MAX_UTC), str::parse);
+    let expires_at = fields["Expiration"].as_str().map_or(Ok(Timestamp::MAX), str::parse);
     Ok(IssuedCredential {
         credential: make_credential(place, key, secret, token)?,
         expires_at: expires_at.map_err(|_| format!("{place} returned an invalid expiration time"))?,

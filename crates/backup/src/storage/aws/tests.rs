@@ -202,7 +202,7 @@ async fn process_runs_again_only_before_its_credentials_expire() {
     let clients = fixture.open("", "ENDPOINT_URL=URL PROFILE=process").unwrap();
     fixture.issue(
         "old",
-        &(chrono::Utc::now() + chrono::TimeDelta::minutes(4)).to_rfc3339(),
+        &(jiff::Timestamp::now() + jiff::SignedDuration::from_mins(4)).to_string(),
     );
     assert_eq!(fixture.upload(&clients).await, "old us-east-1");
     // A failed renewal does not matter yet.
