@@ -38,12 +38,13 @@ use std::io::{ErrorKind, Read};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use std::{fs, io};
 
 use parking_lot::Mutex;
 use prost::Message;
+use protocol::capture::CapturedTables;
 use protocol::changes::ChangeGroup;
 use sqlite::EncodedGroup;
 use sqlite::storage::disk;
@@ -112,7 +113,7 @@ struct Shared {
     last_readable_index: watch::Sender<u64>,
     /// The index of the last entry whose changes have been delivered to the CDC endpoint, as far as this node knows.
     delivered: AtomicU64,
-    is_capture_requested: AtomicBool,
+    requested_tables: Mutex<Option<CapturedTables>>,
     /// How often this node fetches the other nodes' CDC delivery index, or `None` if retention does not wait for
     /// delivery.
     delivery_poll_interval: Mutex<Option<Duration>>,
@@ -247,7 +248,7 @@ impl ChangeLog {
             last_readable_index: watch::Sender::new(segments.back().map_or(0, |last| last.through)),
             segments: Mutex::new(segments),
             delivered: AtomicU64::new(delivered),
-            is_capture_requested: AtomicBool::new(false),
+            requested_tables: Mutex::default(),
             delivery_poll_interval: Mutex::default(),
             syncs: SegmentSyncs::default(),
             loss: Mutex::default(),
@@ -331,19 +332,22 @@ impl ChangeLog {
         &self.0.dir
     }
 
-    /// Records that a consumer on this node is waiting for change capture to be enabled.
-    pub fn request_capture(&self) {
-        self.0.is_capture_requested.store(true, Ordering::Relaxed);
+    /// Records that a consumer on this node is waiting for `tables` to be captured.
+    pub fn request_capture(&self, tables: &CapturedTables) {
+        self.0.requested_tables.lock().get_or_insert_default().add(tables);
     }
 
-    /// Returns whether [`Self::request_capture`] has been called since the last [`Self::clear_capture_request`].
-    pub fn is_capture_requested(&self) -> bool {
-        self.0.is_capture_requested.load(Ordering::Relaxed)
+    /// Returns the tables of all calls of [`Self::request_capture`] that have not been fulfilled.
+    pub fn requested_tables(&self) -> Option<CapturedTables> {
+        self.0.requested_tables.lock().clone()
     }
 
-    /// Records that change capture has been enabled.
-    pub fn clear_capture_request(&self) {
-        self.0.is_capture_requested.store(false, Ordering::Relaxed);
+    /// Ends the request for capture if `captured` fulfills it.
+    pub fn fulfill_capture_request(&self, captured: &CapturedTables) {
+        self.0
+            .requested_tables
+            .lock()
+            .take_if(|tables| captured.includes(tables));
     }
 
     /// Retains changes regardless of their age until [`Self::set_delivered`] reports them as delivered. The size limit

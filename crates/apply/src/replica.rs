@@ -162,7 +162,7 @@ impl ReplicaDatabase {
 fn apply_stored_settings(writer: &mut DatabaseWriter) -> Result<(), Error> {
     if let Some(stored) = ClusterSettings::decode_stored(&writer.committed().settings) {
         writer.set_foreign_key_enforcement(stored.foreign_keys)?;
-        writer.set_change_capture(stored.captures_changes);
+        writer.set_captured_tables(stored.find_captured_tables());
     }
     Ok(())
 }

@@ -1,5 +1,6 @@
 //! Applies the entries that change the cluster settings, which are stored in the replica's state.
 
+use protocol::capture::CapturedTables;
 use protocol::entry::{ClusterSettings, RaiseVersion, SettingsChange};
 use protocol::history::{RestoreRecord, Timeline};
 use protocol::request::WriteReply;
@@ -23,6 +24,10 @@ pub(crate) fn initialize_settings(
     }
     let settings = ClusterSettings {
         time_zone: accept_time_zone(write.state(), settings.time_zone.as_ref()),
+        captured_tables: settings
+            .captured_tables
+            .clone()
+            .filter(|_| write.state().version >= ClusterVersion::V9),
         ..settings.clone()
     };
     store_settings(write, settings)
@@ -74,6 +79,11 @@ pub(crate) fn change_settings(
         settings.extensions = set.extensions.clone();
     }
     settings.auto_backups_off = change.auto_backups.map_or(settings.auto_backups_off, |on| !on);
+    if let Some(is_on) = change.captures_changes {
+        // A node of 0.3.0 captures all tables, so every node does under version 8 (invariant D11).
+        let has_selection = is_on && write.state().version >= ClusterVersion::V9;
+        settings.captured_tables = has_selection.then(|| select_tables(&settings, change, entry.position.index));
+    }
     settings.captures_changes = change.captures_changes.unwrap_or(settings.captures_changes);
     settings.pauses_writes = change.pauses_writes.unwrap_or(settings.pauses_writes);
     settings.time_zone = accept_time_zone(write.state(), change.time_zone.as_ref()).or(settings.time_zone);
@@ -84,6 +94,16 @@ pub(crate) fn change_settings(
         lineage::record_repair(lineage, node, entry.position.index);
     }
     store_settings(write, settings)
+}
+
+/// Returns the tables that are captured after the entry `index`, whose `change` turns capture on or leaves it on.
+fn select_tables(settings: &ClusterSettings, change: &SettingsChange, index: u64) -> CapturedTables {
+    let current = settings.find_captured_tables().unwrap_or_default();
+    let mut wanted = change.captured_tables.clone().unwrap_or_else(CapturedTables::all);
+    if change.adds_captured_tables {
+        wanted.add(&current);
+    }
+    current.replace(&wanted, index)
 }
 
 fn store_settings(write: &mut WriteTransaction<'_>, settings: ClusterSettings) -> Result<WriteReply, Error> {

@@ -1,9 +1,11 @@
 //! What the applier reports about itself. Only the applier writes an [`ApplyStatus`]. Other threads read it, so that they
 //! need not wait for a long write to finish.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
+use protocol::capture::CapturedTables;
 use protocol::entry::ClusterSettings;
 use protocol::request::WriteRequest;
 use protocol::version::ClusterVersion;
@@ -21,7 +23,7 @@ pub struct ApplyStatus {
     known_keys: Mutex<KnownKeys>,
     effect_hash: AtomicU64,
     enforces_foreign_keys: AtomicBool,
-    captures_changes: AtomicBool,
+    captured_tables: Mutex<Option<Arc<CapturedTables>>>,
     pauses_writes: AtomicBool,
     last_vacuum: Mutex<Option<Instant>>,
     applying: Mutex<Option<(u64, Instant)>>,
@@ -59,10 +61,9 @@ impl ApplyStatus {
         self.enforces_foreign_keys.load(Ordering::Relaxed)
     }
 
-    /// Returns whether the cluster settings enable change capture.
-    #[inline]
-    pub fn captures_changes(&self) -> bool {
-        self.captures_changes.load(Ordering::Relaxed)
+    /// Returns the tables whose row changes are stored, or `None` if the cluster settings disable change capture.
+    pub fn captured_tables(&self) -> Option<Arc<CapturedTables>> {
+        self.captured_tables.lock().clone()
     }
 
     /// Returns whether the cluster settings pause writes.
@@ -178,8 +179,7 @@ impl ApplyStatus {
         *self.known_keys.lock() = database.known_keys();
         let enforces = database.writer.enforces_foreign_keys();
         self.enforces_foreign_keys.store(enforces, Ordering::Relaxed);
-        let captures = database.writer.captures_changes();
-        self.captures_changes.store(captures, Ordering::Relaxed);
+        *self.captured_tables.lock() = database.writer.captured_tables();
         self.report_corruption(database);
     }
 

@@ -9,6 +9,7 @@ use regex::Regex;
 use reqwest::redirect::{Action, Attempt, Policy};
 use reqwest::{Client, StatusCode, Url};
 use serde_json::{Value, json};
+use service::changes::CapturedTables;
 use tracing::warn;
 
 #[cfg(test)]
@@ -94,6 +95,14 @@ impl Config {
         let config = Self::from_fields(&fields).map_err(Error)?;
         fields.log_warnings("-cdc-config");
         Ok(config)
+    }
+
+    /// Returns the tables that the cluster must capture.
+    pub fn needed_tables(&self) -> CapturedTables {
+        let filter = self.table_filter.as_ref();
+        filter.map_or_else(CapturedTables::all, |filter| {
+            CapturedTables::from_pattern(filter.as_str())
+        })
     }
 
     /// Builds the configuration from the fields of the JSON file. As in rqlite, a number or duration that is zero or

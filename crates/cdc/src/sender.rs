@@ -19,7 +19,7 @@ use memory::Exhausted;
 use metrics::{Counter, Registry};
 use reqwest::StatusCode;
 use reqwest::header::CONTENT_TYPE;
-use service::changes::{ChangeItem, ChangeReader, enable_change_capture};
+use service::changes::{CapturedTables, ChangeItem, ChangeReader, enable_change_capture};
 use store::Node;
 use store::member::Leadership;
 use store::problems::{Finding, ProblemKind, Watchdog};
@@ -49,6 +49,9 @@ const DOCUMENT_BYTES_TARGET: usize = 4 * 1024 * 1024;
 pub struct CdcSender {
     config: Config,
     view: ChangeView,
+    tables: CapturedTables,
+    /// The entries up to this index precede the webhook, so it is no loss if its tables were not captured then.
+    starts_after: u64,
     node: Node,
     status: Arc<CdcStatus>,
     /// The time at which the high watermark was last written to disk, and the log index that was written.
@@ -182,6 +185,8 @@ impl CdcSender {
             capture_watchdog: add_watchdog(format!("capturing row changes for {origin}")),
             metrics: SenderMetrics::register(node.metrics()),
             persisted: (Instant::now(), node.change_capture().log().delivered()),
+            tables: config.needed_tables(),
+            starts_after: 0,
             config,
             view,
             node,
@@ -196,11 +201,13 @@ impl CdcSender {
         while stop.has_changed().is_ok() {
             self.persist_watermark(false);
             if self.node.is_leader(Leadership::Active) {
-                let enabling = enable_change_capture(&self.node, ENABLE_CAPTURE_TIMEOUT);
+                let enabling = enable_change_capture(&self.node, &self.tables, ENABLE_CAPTURE_TIMEOUT);
                 if self.capture_watchdog.watch(enabling).await.is_ok() {
                     self.run_as_leader(&mut stop).await;
                 }
             } else {
+                // A changed filter is then in effect before this node becomes the leader.
+                self.node.change_capture().request(&self.tables);
                 self.capture_watchdog.clear();
                 self.delivery_watchdog.clear();
             }
@@ -221,6 +228,7 @@ impl CdcSender {
             // Nothing has been delivered yet. Skip the entries that were applied before change capture began, instead
             // of reporting them as a gap.
             changes.set_delivered(first);
+            self.starts_after = changes.last_index();
         }
         let mut reader = changes.read_after(changes.delivered());
         self.parts = PartCounter::default();
@@ -245,7 +253,7 @@ impl CdcSender {
         let mut has_warned = false;
         loop {
             if !self.node.is_leader(Leadership::Active)
-                || !self.node.change_capture().is_enabled()
+                || !self.node.change_capture().includes(&self.tables)
                 || stop.has_changed().is_err()
             {
                 return None;
@@ -303,10 +311,20 @@ impl CdcSender {
                 document.due = Instant::now() + self.config.batch_delay_max;
             }
             let add = |item, _: &mut _| {
-                if let ChangeItem::Gap { from, to } = item {
-                    report_gap(&self.node, from, to);
+                document.add_changes(&item, &self.view, &mut self.parts)?;
+                match item {
+                    ChangeItem::Gap { from, to } => report_gap(&self.node, from, to),
+                    // The entry's other changes have been added, so this gap loses nothing that was stored.
+                    ChangeItem::Group(group)
+                        if group.index > self.starts_after && self.view.find_omitted_table(&group).is_some() =>
+                    {
+                        report_gap(&self.node, group.index, group.index);
+                        write_gap(&mut document.json, group.index, group.index);
+                        document.groups += 1;
+                    }
+                    ChangeItem::Group(_) => {}
                 }
-                document.add_changes(&item, &self.view, &mut self.parts)
+                Ok(())
             };
             let is_caught_up = reader.encode_next(&self.view, add)?.is_none();
             document.complete_through = reader.position();

@@ -24,7 +24,7 @@ use prost::Message;
 use protocol::changes::Change;
 use protocol::request::Statement;
 use protocol::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
-use service::changes::require_change_capture;
+use service::changes::{CapturedTables, require_change_capture};
 use service::changes::{ChangeItem, ChangeReader, EventId, WithoutValues};
 use service::read::{CHUNK_BYTES, Reads, WAL_LIMIT_MESSAGE, run_cpu_bound};
 use service::{
@@ -249,7 +249,8 @@ impl Subscription {
                 "the key parameter names too many columns; list only the columns that identify a row",
             ));
         }
-        require_change_capture(service.node(), caller).await?;
+        // A live query needs only the names of the changed tables, which are stored for all tables.
+        require_change_capture(service.node(), caller, &CapturedTables::default()).await?;
         let required_index = wait_for_read_consistency(service, caller, &read).await?;
         let query_key = QueryKey {
             encoded_statement: statement.encode_to_vec(),

@@ -1473,6 +1473,10 @@ paths:
                   foreign_keys: { type: boolean }
                   auto_backups: { type: boolean }
                   changes: { type: boolean }
+                  changes_tables:
+                    type: array
+                    items: { type: string }
+                    description: The captured tables, unless all or none are. A webhook's filter appears as `/PATTERN/`.
                   time_zone: { type: string, description: The zone of SQL's `localtime` modifier. Absent while a node runs 0.3.0. }
         "400": { $ref: "#/components/responses/BadRequest" }
         "401": { $ref: "#/components/responses/Unauthorized" }
@@ -1496,6 +1500,8 @@ paths:
                 foreign_keys: { type: boolean }
                 auto_backups: { type: boolean }
                 changes: { type: boolean }
+                changes_tables: { type: array, items: { type: string }, description: Captures only these tables. }
+                add_changes_tables: { type: array, items: { type: string }, description: Captures these tables too. }
                 time_zone: { type: string, description: "An IANA name, e.g. `Asia/Tokyo`. This node reads the current rules of the zone." }
                 writes:
                   type: string

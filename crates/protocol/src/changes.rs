@@ -97,6 +97,8 @@ pub enum ChangeKind {
     /// The preceding schema change renamed a table to this name, so earlier changes to the same rows were reported
     /// under the old name. The change has no values.
     Renamed = 5,
+    /// The entry has changed rows of this table, which was not [captured](crate::capture). The change has no values.
+    Omitted = 6,
 }
 
 impl ChangeKind {

@@ -10,6 +10,7 @@ use prost::Message;
 use prost::encoding::{self, DecodeContext};
 
 use crate::Position;
+use crate::capture::CapturedTables;
 use crate::history::{Lineage, RestoreRecord, TimelineStart};
 use crate::request::{IdempotencyKey, RequestKind, RowidState, SessionCounters, Statement, WriteRequest};
 use crate::time_zone::TimeZone;
@@ -635,6 +636,12 @@ pub struct SettingsChange {
     /// See [`ClusterSettings::time_zone`].
     #[prost(message, optional, tag = "21")]
     pub time_zone: Option<TimeZone>,
+    /// The tables to capture if `captures_changes` is true. `None` means all tables.
+    #[prost(message, optional, tag = "22")]
+    pub captured_tables: Option<CapturedTables>,
+    /// Whether the tables that are already captured remain so.
+    #[prost(bool, tag = "23")]
+    pub adds_captured_tables: bool,
 }
 
 /// A set of SQLite extensions. The wrapper lets [`SettingsChange`] distinguish an empty set from an unchanged setting.
@@ -689,12 +696,22 @@ pub struct ClusterSettings {
     /// The time zone of all writes and reads. Version 8 never stores one, and its writes use UTC.
     #[prost(message, optional, tag = "21")]
     pub time_zone: Option<TimeZone>,
+    /// The tables whose row changes are stored while `captures_changes` is true. `None` means all tables, and is the only
+    /// value in version 8.
+    #[prost(message, optional, tag = "22")]
+    pub captured_tables: Option<CapturedTables>,
 }
 
 /// The tag of [`ClusterSettings::pauses_writes`].
 const PAUSES_WRITES_TAG: u32 = 20;
 
 impl ClusterSettings {
+    /// Returns the tables whose row changes are stored, or `None` if change capture is off.
+    pub fn find_captured_tables(&self) -> Option<CapturedTables> {
+        self.captures_changes
+            .then(|| self.captured_tables.clone().unwrap_or_else(CapturedTables::all))
+    }
+
     /// Returns [`Self::pauses_writes`] of the `stored` settings. Skips the other fields, because it runs for every write.
     pub fn decode_pauses_writes(mut stored: &[u8]) -> bool {
         while !stored.is_empty()

@@ -9,6 +9,7 @@
 //!   (invariant D11).
 //! * In the protobuf messages, NULL is represented by the absence of a `Value`, both in memory and on the wire.
 
+pub mod capture;
 pub mod changes;
 pub mod entry;
 pub mod error;

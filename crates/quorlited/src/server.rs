@@ -165,7 +165,7 @@ async fn run_quorlited(mut config: Config) -> Result<()> {
     let random = Arc::new(SecureRandom::from_system().map_err(could_not("read a random seed"))?);
     let transport = build_transport(&config, secrets.clone(), cluster_id.clone()).with_tls(listeners.connector);
     let environment = build_environment(&config, transport.clone(), &random, &crash_guard, metrics)?;
-    let node = open_store(&config, &backup_configs, environment, &mut signals).await?;
+    let node = open_store(&config, &backup_configs, cdc.as_ref(), environment, &mut signals).await?;
     backup_configs.check_directory(&node)?;
     let client = PeerClient::with_access(transport.clone(), node.metrics(), Arc::clone(&access));
     let service = Service::new(ingress, node.clone(), Arc::new(client.clone()), random.next());
@@ -326,6 +326,7 @@ fn spawn_listener(name: &'static str, serving: impl Future<Output = ()> + Send +
 async fn open_store(
     config: &Config,
     backups: &BackupConfigs,
+    cdc: Option<&cdc::Config>,
     environment: Environment,
     signals: &mut ShutdownSignals,
 ) -> Result<Node> {
@@ -334,7 +335,7 @@ async fn open_store(
         recovery: recover::read_peers_file(dir)?,
         extensions: extensions::collect_available_extensions(config).map_err(|error| anyhow!("{error:#}"))?,
         retained_log_bytes: backups.retained_log_bytes(),
-        captures_changes: !config.cdc.is_empty(),
+        captured_tables: cdc.map(cdc::Config::needed_tables),
         delivers_changes: !config.cdc.is_empty(),
         // `split::check_at_startup` ends the wait.
         waits_to_lead_alone: !config.cluster.join.is_empty() || config.cluster.discovery.is_some(),

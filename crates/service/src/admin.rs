@@ -295,11 +295,15 @@ impl Operation for SettingsChange {
     }
 
     async fn run(&mut self, service: &Service, caller: &Caller) -> Result<WriteReply, RouteError> {
-        Ok(service
-            .require_leader()?
-            .writer()
-            .change_settings(self.clone(), caller.timeout)
-            .await?)
+        let writer = service.require_leader()?.writer();
+        let mut change = self.clone();
+        // The webhook would add its tables again, but only after a gap.
+        if let Some(tables) = &mut change.captured_tables
+            && let Some(webhook_tables) = &writer.initial_settings().captured_tables
+        {
+            tables.add(webhook_tables);
+        }
+        Ok(writer.change_settings(change, caller.timeout).await?)
     }
 
     fn take_message(&mut self) -> OperationMessage {
@@ -349,7 +353,13 @@ fn format_settings_change(change: &SettingsChange) -> String {
         format!("extensions={}", names.join(","))
     });
     let time_zone = change.time_zone.as_ref().map(|zone| format!("time_zone={}", zone.name));
-    let changes: Vec<String> = boolean_settings.chain(extensions).chain(time_zone).collect();
+    let tables = change.captured_tables.as_ref().and_then(|tables| tables.names());
+    let tables = tables.map(|names| format!("tables={}", names.join(",")));
+    let changes: Vec<String> = boolean_settings
+        .chain(tables)
+        .chain(extensions)
+        .chain(time_zone)
+        .collect();
     changes.join(" ")
 }
 

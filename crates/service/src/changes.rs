@@ -19,6 +19,7 @@ use crate::message::ReadConsistency;
 
 pub use apply::changes::ChangeLog;
 pub use apply::changes::reader::{ChangeItem, ChangeReader, ChangeSelection, WithoutValues};
+pub use protocol::capture::CapturedTables;
 
 /// How often to check whether change capture has become active.
 const CAPTURE_POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -169,7 +170,7 @@ impl EventIdSource {
 /// Returns a reader for the row changes made after `after`, or for future changes only if `after` is `None`. Also
 /// returns the source of the reader's [`EventId`]s.
 ///
-/// If change capture is disabled, this call may enable it; see [`require_change_capture`].
+/// The reader needs `tables`, so this call may enable their capture; see [`require_change_capture`].
 ///
 /// # Errors
 ///
@@ -178,10 +179,11 @@ impl EventIdSource {
 pub async fn open_change_reader(
     node: &Node,
     caller: &Caller,
+    tables: &CapturedTables,
     after: Option<EventId>,
 ) -> Result<(ChangeReader, EventIdSource), Error> {
     authorize(caller, Permission::Query)?;
-    require_change_capture(node, caller).await?;
+    require_change_capture(node, caller, tables).await?;
     if let Some(after) = after.filter(|after| !after.is_applied_on(node)) {
         // This node may only be lagging, possibly even behind the recovery that changed the cluster ID. Catch up
         // with the leader and check again.
@@ -201,24 +203,23 @@ pub async fn open_change_reader(
             return Err(Error::new(FailureKind::Conflict, message));
         }
     }
-    let index = after.map_or_else(|| node.applied(), |after| after.index);
-    Ok((
-        node.change_capture().log().read_after(index),
-        EventIdSource::new(node, after),
-    ))
+    let log = node.change_capture().log();
+    // The log reaches the entry that has added the tables before the node reports that entry as applied.
+    let index = after.map_or_else(|| node.applied().max(log.last_index()), |after| after.index);
+    Ok((log.read_after(index), EventIdSource::new(node, after)))
 }
 
-/// Makes sure that change capture is active on this node for a stream of `caller`. Enabling it can take a few seconds.
+/// Makes sure that this node captures `tables` for a stream of `caller`. Adding them can take a few seconds.
 ///
 /// # Errors
 ///
-/// Fails like [`enable_change_capture`]. Returns [`FailureKind::Unauthorized`] if capture is off and the caller is
-/// restricted to specific tables, because capture stores the values of all tables.
-pub async fn require_change_capture(node: &Node, caller: &Caller) -> Result<(), Error> {
+/// Fails like [`enable_change_capture`]. Returns [`FailureKind::Unauthorized`] if the setting would have to change and
+/// the caller is restricted to specific tables, because capture costs disk space and time on every node.
+pub async fn require_change_capture(node: &Node, caller: &Caller, tables: &CapturedTables) -> Result<(), Error> {
     if caller.identity.restricted_user().is_none() {
-        return enable_change_capture(node, caller.timeout).await;
+        return enable_change_capture(node, tables, caller.timeout).await;
     }
-    if !node.change_capture().is_enabled() {
+    if !node.change_capture().includes(tables) {
         // This node may not have applied the administrator's change yet.
         let read = ReadRequest::new(ReadLevel::Linearizable, caller.timeout);
         node.reader().confirm_read_on_any_node(read).await.map_err(|error| {
@@ -226,28 +227,35 @@ pub async fn require_change_capture(node: &Node, caller: &Caller) -> Result<(), 
             Error::new(FailureKind::Busy, message)
         })?;
     }
-    if node.change_capture().is_enabled() {
+    if node.change_capture().includes(tables) {
         return Ok(());
     }
-    let message = "row changes are not captured because the cluster setting \"changes\" is off, and a user who is \
-                   restricted to specific tables cannot turn it on; an administrator must run `quorlite settings set \
-                   changes=on`";
-    Err(Error::new(FailureKind::Unauthorized, message))
+    Err(Error::new(FailureKind::Unauthorized, describe_missing_capture(tables)))
 }
 
-/// Enables change capture for the cluster, and waits until it is active on this node.
+/// Returns the error message for a stream that needs `tables`, which are not all captured.
+pub fn describe_missing_capture(tables: &CapturedTables) -> String {
+    let names = tables.names().filter(|names| !names.is_empty());
+    let narrower = names.map(|names| format!(", or `changes=+{}` to add only these tables", names.join(",")));
+    format!(
+        "the cluster setting \"changes\" was disabled or does not include the tables of this stream; an administrator \
+         must run `quorlite settings set changes=on`{}",
+        narrower.unwrap_or_default()
+    )
+}
+
+/// Makes the cluster capture `tables`, and waits until this node does.
 ///
 /// # Errors
 ///
 /// Returns [`FailureKind::Busy`] if change capture does not become active within `timeout`.
-pub async fn enable_change_capture(node: &Node, timeout: Duration) -> Result<(), Error> {
+pub async fn enable_change_capture(node: &Node, tables: &CapturedTables, timeout: Duration) -> Result<(), Error> {
     let deadline = Instant::now() + timeout;
-    while !node.change_capture().is_enabled() {
-        // Set a flag that requests change capture from the leader. The leader polls every node for this flag every
-        // few seconds.
-        node.change_capture().request();
+    while !node.change_capture().includes(tables) {
+        // The leader polls every node for such requests every few seconds.
+        node.change_capture().request(tables);
         if node.is_leader(Leadership::Active) {
-            node.change_capture().enable(timeout).await?;
+            node.change_capture().add_tables(tables.clone(), timeout).await?;
         }
         if Instant::now() >= deadline {
             let message =

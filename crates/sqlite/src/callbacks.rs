@@ -3,4 +3,5 @@
 pub(crate) mod row_changes;
 pub(crate) mod row_hash;
 pub(crate) mod state;
+mod table_filter;
 pub(crate) mod time_zone;

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use protocol::capture::CapturedTables;
 use protocol::entry::ClusterSettings;
 use protocol::time_zone::TimeZone;
 use protocol::version::ClusterVersion;
@@ -88,8 +89,8 @@ pub struct Config {
     pub vacuum_interval: Duration,
     /// Interval at which the leader refreshes outdated planner statistics. Zero means never.
     pub optimize_interval: Duration,
-    /// Whether change capture is enabled in a cluster that this node bootstraps.
-    pub captures_changes: bool,
+    /// The tables that this node's webhook needs. A cluster that this node bootstraps captures them from the start.
+    pub captured_tables: Option<CapturedTables>,
     /// Retention time for captured changes.
     pub changes_age_max: Duration,
     /// Maximum disk space for captured changes. Zero means unlimited.
@@ -158,7 +159,7 @@ impl Config {
             verify_range_bytes: 64 * 1024 * 1024,
             vacuum_interval: Duration::ZERO,
             optimize_interval: Duration::ZERO,
-            captures_changes: false,
+            captured_tables: None,
             changes_age_max: Duration::from_secs(24 * 3600),
             changes_bytes_max: 1 << 30,
             discards_undelivered_changes: false,
@@ -232,7 +233,8 @@ impl FlagSettings {
                 foreign_keys: config.foreign_keys,
                 extensions: Extensions::new(config.extensions.clone()).available(),
                 auto_backups_off: false,
-                captures_changes: config.captures_changes,
+                captures_changes: config.captured_tables.is_some(),
+                captured_tables: config.captured_tables.clone(),
                 lineage: None,
                 last_load_index: 0,
                 pauses_writes: false,

@@ -457,7 +457,7 @@ fn reconfigure_connection(applier: &mut Applier) -> Result<(), Error> {
         applier.reopen_database(ReplicaDatabase::reopen)?;
     }
     let writer = &mut applier.database.writer;
-    writer.set_change_capture(settings.is_some_and(|settings| settings.captures_changes));
+    writer.set_captured_tables(settings.and_then(|settings| settings.find_captured_tables()));
     applier.participants.changes.resume(writer);
     applier.status.report_applied(&applier.database);
     Ok(())

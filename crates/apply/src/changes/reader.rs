@@ -136,6 +136,12 @@ impl ChangeReader {
             .sum()
     }
 
+    /// Skips the rest of the changes up to and including the entry `index`.
+    pub fn skip_through(&mut self, index: u64) {
+        self.position = self.position.max(index);
+        self.unfinished = None;
+    }
+
     /// Skips to the end of the change log if more than `bytes_max` bytes are unread. Returns whether anything was
     /// skipped.
     pub fn skip_backlog(&mut self, bytes_max: u64) -> bool {

@@ -11,6 +11,9 @@ pub struct CurrentSettings {
     pub auto_backups: bool,
     /// Whether row changes are captured.
     pub changes: bool,
+    /// The captured tables, unless all or none are. A webhook's filter is written as `/PATTERN/`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub changes_tables: Option<Vec<String>>,
     /// The name of the time zone, or `None` before cluster version 9.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time_zone: Option<String>,

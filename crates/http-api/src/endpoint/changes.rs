@@ -17,8 +17,8 @@ use futures_util::stream;
 use hyper::header::{ACCEPT, CACHE_CONTROL, HeaderMap, HeaderValue};
 use hyper::{Method, StatusCode};
 use memory::{OutputBuffer, Reservation};
-use service::changes::{ChangeItem, ChangeReader, EventId, EventIdSource};
-use service::changes::{StreamCondition, open_change_reader};
+use service::changes::{CapturedTables, ChangeItem, ChangeReader, EventId, EventIdSource};
+use service::changes::{StreamCondition, describe_missing_capture, open_change_reader};
 use service::read::{CHUNK_BYTES, INLINE_BYTES_MAX, run_cpu_bound};
 use service::{
     AccessDenied, CallerIdentity, Error, Permission, ResponseBody, Service, Ticket, TruncatedBody, WriteOutcome,
@@ -96,7 +96,14 @@ async fn handle_changes(request: &mut ApiRequest, service: &Service) -> HandlerR
         return Err(ApiResponse::failure(StatusCode::BAD_REQUEST, error).into());
     }
     let condition = admit_stream(request, service)?;
-    let opening = pin!(open_change_reader(service.node(), &request.caller, after.flatten()));
+    let tables = parse_tables(&request.params);
+    let needed = list_needed_tables(&tables, &request.caller.identity);
+    let opening = pin!(open_change_reader(
+        service.node(),
+        &request.caller,
+        &needed,
+        after.flatten()
+    ));
     let (reader, ids) = match request.watch_permission().guard(opening).await.flatten() {
         Ok(opened) => opened,
         Err(error) if client_should_reconnect(request, &error) => return Ok(make_reconnect_response()),
@@ -109,7 +116,9 @@ async fn handle_changes(request: &mut ApiRequest, service: &Service) -> HandlerR
         reader,
         memory_denied_at: None,
         ids,
-        tables: parse_tables(&request.params),
+        tables,
+        node: service.node().clone(),
+        needed: needed.clone(),
         hides_schema: is_exact || parse_ticket(request).is_some(),
         reports_backlog_end: is_exact,
         row_ids_only: request.params.text("values").is_some_and(|value| value == "false"),
@@ -138,6 +147,16 @@ fn parse_tables(params: &Params) -> BTreeSet<String> {
     let list = params.text("tables").unwrap_or_default();
     let names = list.split(',').map(|name| name.trim().to_ascii_lowercase());
     names.filter(|name| !name.is_empty()).collect()
+}
+
+/// Returns the tables that must be captured for a feed of the `requested` tables, or of all if there are none.
+fn list_needed_tables(requested: &BTreeSet<String>, identity: &CallerIdentity) -> CapturedTables {
+    let is_requested = |table: &&str| requested.is_empty() || requested.contains(&table.to_ascii_lowercase());
+    match identity.tables() {
+        Some(allowed) => CapturedTables::from_names(allowed.tables(TableAction::Select).filter(is_requested)),
+        None if requested.is_empty() => CapturedTables::all(),
+        None => CapturedTables::from_names(requested),
+    }
 }
 
 /// Handles `/db/subscribe`: streams a query's full result, and then the differences whenever the result changes.
@@ -300,6 +319,9 @@ struct ChangeSource {
     sent_id: EventId,
     /// The tables that the client requested, in lowercase; empty means all tables.
     tables: BTreeSet<String>,
+    node: Node,
+    /// The tables that the client receives.
+    needed: CapturedTables,
     /// A ticket's holder receives no schema changes, because their SQL can describe other tables.
     hides_schema: bool,
     /// Whether a heartbeat is due as soon as the stream has caught up for the first time.
@@ -312,7 +334,7 @@ struct ChangeSource {
 impl ChangeSource {
     /// Reads the next changes and renders their messages. Stops once `bytes_max` bytes have been read from disk or
     /// [`CHUNK_BYTES`] bytes of messages are ready, but never in the middle of a slice.
-    fn read_chunk(&mut self, bytes_max: u64, framing: Framing) -> io::Result<Bytes> {
+    fn read_chunk(&mut self, bytes_max: u64, captured: &CapturedTables, framing: Framing) -> io::Result<Bytes> {
         let slice_bytes = self.memory_denied_at.map_or(SLICE_BYTES, |_| SMALL_SLICE_BYTES);
         self.reader.set_slice_bytes_max(slice_bytes);
         let mut chunk = OutputBuffer::default();
@@ -320,8 +342,15 @@ impl ChangeSource {
         while chunk.len() < CHUNK_BYTES && self.reader.bytes_read() < until {
             // The encoder's part numbers must not advance unless the messages fit in the chunk.
             let mut feed = self.feed.clone();
+            let mut omitted_through = None;
             let render = |item, item_memory: &mut Reservation| {
                 let messages = match item {
+                    ChangeItem::Group(ref group) if let Some(table) = feed.view.find_omitted_table(group) => {
+                        // One gap covers everything until the table was added.
+                        let to = captured.find_start(table).unwrap_or(0).max(group.index);
+                        omitted_through = Some(to);
+                        vec![feed.encode_gap(group.index, to)]
+                    }
                     ChangeItem::Group(group) => feed.encode_group(&group)?,
                     ChangeItem::Gap { from, to } => vec![feed.encode_gap(from, to)],
                 };
@@ -338,6 +367,9 @@ impl ChangeSource {
                 Err(_) if !chunk.is_empty() => break,
                 Err(error) => return Err(error),
             }
+            if let Some(index) = omitted_through {
+                self.reader.skip_through(index);
+            }
             self.feed = feed;
             self.memory_denied_at = None;
         }
@@ -348,6 +380,10 @@ impl ChangeSource {
 impl MessageSource for ChangeSource {
     async fn next(&mut self, framing: Framing) -> Result<Bytes, String> {
         loop {
+            let captured = self.node.change_capture().tables();
+            let Some(captured) = captured.filter(|captured| captured.includes(&self.needed)) else {
+                return Err(describe_missing_capture(&self.needed));
+            };
             let backlog = self.reader.backlog_bytes();
             let state = Arc::clone(&self.state);
             // Allow only one stream at a time to read a long backlog of changes. This limits all clients that are
@@ -357,7 +393,9 @@ impl MessageSource for ChangeSource {
             } else {
                 None
             };
-            let chunk = run_cpu_bound(backlog, || self.read_chunk(backlog.clamp(1, TIME_SLICE_BYTES), framing));
+            let chunk = run_cpu_bound(backlog, || {
+                self.read_chunk(backlog.clamp(1, TIME_SLICE_BYTES), &captured, framing)
+            });
             drop(backlog_guard);
             match chunk {
                 Ok(chunk) if chunk.is_empty() => {}
@@ -394,6 +432,7 @@ impl MessageSource for ChangeSource {
     }
 
     fn restrict_to(&mut self, identity: &CallerIdentity) -> bool {
+        self.needed = list_needed_tables(&self.tables, identity);
         let requested = self.tables.clone();
         let allowed = identity.tables().cloned();
         self.feed.view = Arc::new(ChangeView {

@@ -2,6 +2,7 @@
 
 use common::responses::cluster::{CurrentSettings, WriteMode};
 use hyper::{Method, StatusCode};
+use protocol::capture::CapturedTables;
 use protocol::entry::SettingsChange;
 use protocol::time_zone::TimeZone;
 use protocol::version::ClusterVersion;
@@ -31,6 +32,8 @@ const CHANGES_NOTICE: &str = "the setting takes effect on every node for all wri
 const TIME_ZONE_NOTICE: &str =
     "'localtime' uses this zone on every node after the returned log index; stored times do not change";
 const TIME_ZONE_UNSUPPORTED_MESSAGE: &str = "time_zone cannot be set until every node runs Quorlite 0.4.0 or later";
+const TABLES_UNSUPPORTED_MESSAGE: &str =
+    "changes cannot name tables until every node runs Quorlite 0.4.0 or later; use changes=on";
 const PAUSED_NOTICE: &str = "every voter has applied all writes, and has purged them from its log";
 const RESUMED_NOTICE: &str = "the cluster accepts writes";
 
@@ -41,6 +44,10 @@ struct SettingsBody {
     foreign_keys: Option<bool>,
     auto_backups: Option<bool>,
     changes: Option<bool>,
+    /// Turns `changes` on for exactly these tables.
+    changes_tables: Option<Vec<String>>,
+    /// Turns `changes` on for these tables too.
+    add_changes_tables: Option<Vec<String>>,
     time_zone: Option<String>,
     writes: Option<WriteMode>,
 }
@@ -59,6 +66,7 @@ async fn handle_settings(request: &mut ApiRequest, service: &Service) -> Handler
         foreign_keys: settings.foreign_keys,
         auto_backups: !settings.auto_backups_off,
         changes: settings.captures_changes,
+        changes_tables: settings.captured_tables.as_ref().and_then(format_captured_tables),
         time_zone: settings.time_zone.as_ref().map(|zone| zone.name.clone()),
         writes: if settings.pauses_writes {
             WriteMode::Paused
@@ -68,10 +76,20 @@ async fn handle_settings(request: &mut ApiRequest, service: &Service) -> Handler
     })))
 }
 
+fn format_captured_tables(tables: &CapturedTables) -> Option<Vec<String>> {
+    let names = tables.names()?.into_iter().map(str::to_owned);
+    let patterns = tables.patterns().iter().map(|pattern| format!("/{pattern}/"));
+    Some(names.chain(patterns).collect())
+}
+
 async fn change_settings(request: &mut ApiRequest, service: &Service) -> HandlerResult {
     let body = request.read_short_body().await?;
-    let requested: SettingsBody =
+    let mut requested: SettingsBody =
         serde_json::from_slice(&body).map_err(|error| invalid_settings_response(&error.to_string()))?;
+    let captured_tables = read_captured_tables(service, &requested)?;
+    if captured_tables.is_some() {
+        requested.changes = Some(true);
+    }
     let notices = [
         requested.foreign_keys.map(|_| FOREIGN_KEYS_NOTICE),
         requested.auto_backups.map(|_| AUTO_BACKUPS_NOTICE),
@@ -95,6 +113,8 @@ async fn change_settings(request: &mut ApiRequest, service: &Service) -> Handler
         foreign_keys: requested.foreign_keys,
         auto_backups: requested.auto_backups,
         captures_changes: requested.changes,
+        captured_tables,
+        adds_captured_tables: requested.add_changes_tables.is_some(),
         time_zone,
         ..SettingsChange::default()
     };
@@ -114,6 +134,18 @@ async fn change_settings(request: &mut ApiRequest, service: &Service) -> Handler
         }
         changed
     })
+}
+
+fn read_captured_tables(service: &Service, body: &SettingsBody) -> Result<Option<CapturedTables>, Box<ApiResponse>> {
+    let names = match (&body.changes_tables, &body.add_changes_tables, body.changes) {
+        (None, None, _) => return Ok(None),
+        (Some(names), None, None | Some(true)) | (None, Some(names), None | Some(true)) => names,
+        _ => return Err(invalid_settings_response("the values for changes contradict each other").into()),
+    };
+    if service.node().cluster_version() < ClusterVersion::V9 {
+        return Err(ApiResponse::failure(StatusCode::CONFLICT, TABLES_UNSUPPORTED_MESSAGE).into());
+    }
+    Ok(Some(CapturedTables::from_names(names)))
 }
 
 /// Reads the rules of the zone `name` from this node's files.

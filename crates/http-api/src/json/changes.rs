@@ -241,6 +241,17 @@ impl ChangeView {
         true
     }
 
+    /// Returns a visible table whose rows are missing from `group`, because the table was not captured at the time.
+    pub fn find_omitted_table<'g>(&self, group: &'g ChangeGroup) -> Option<&'g str> {
+        let omitted = group
+            .changes
+            .iter()
+            .filter(|change| change.kind() == ChangeKind::Omitted);
+        omitted
+            .map(|change| table_name(group, change))
+            .find(|table| (self.tables)(table))
+    }
+
     fn visible_rows<'g>(&'g self, group: &'g ChangeGroup) -> impl Iterator<Item = &'g Change> {
         let is_visible = |change: &&Change| change.kind().is_row() && (self.tables)(table_name(group, change));
         group.changes.iter().filter(is_visible)
@@ -262,7 +273,7 @@ impl ChangeView {
             ChangeKind::Insert => "INSERT",
             ChangeKind::Update => "UPDATE",
             ChangeKind::Delete => "DELETE",
-            ChangeKind::Schema | ChangeKind::Redefined | ChangeKind::Renamed => "SCHEMA",
+            ChangeKind::Schema | ChangeKind::Redefined | ChangeKind::Renamed | ChangeKind::Omitted => "SCHEMA",
         });
         json.key("table").string(table_name(group, change));
         for (name, row_id) in [("new_row_id", change.new_row_id), ("old_row_id", change.old_row_id)] {
@@ -365,7 +376,7 @@ impl FeedEncoder {
                 // have hidden the rows of a renamed table under the previous name.
                 (ChangeKind::Redefined, _) if !self.view.includes_schema => contents.push(MessageContent::Reset),
                 (ChangeKind::Renamed, _) if self.view.is_filtered => contents.push(MessageContent::Reset),
-                (ChangeKind::Redefined | ChangeKind::Renamed, _) => {}
+                (ChangeKind::Redefined | ChangeKind::Renamed | ChangeKind::Omitted, _) => {}
                 (_, Some(MessageContent::Rows(rows))) => rows.push(change),
                 (_, _) => contents.push(MessageContent::Rows(vec![change])),
             }

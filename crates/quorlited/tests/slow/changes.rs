@@ -665,3 +665,83 @@ async fn event_id_survives_a_restart_but_not_a_start_from_an_older_copy() {
     }
     assert_eq!(server.get("/db/changes?from=1-2-3-4").await.status, 400);
 }
+
+/// Returns the tables of a message's events.
+fn list_event_tables(message: &Value) -> Vec<&str> {
+    let events = message["events"].as_array().unwrap_or_else(|| panic!("{message}"));
+    events.iter().map(|event| event["table"].as_str().unwrap()).collect()
+}
+
+#[tokio::test]
+async fn feed_adds_its_tables_and_has_one_gap_where_they_were_not_captured() {
+    let cluster = TestCluster::form().await;
+    let (leader, follower) = (&cluster.nodes[0], &cluster.nodes[1]);
+    let target = "/db/execute?raft_index&atomic=false";
+    let write = async |body: &str| leader.post(target, body).await.json()["raft_index"].clone();
+    write(r#"["CREATE TABLE a(v UNIQUE)", "CREATE TABLE B(v UNIQUE)"]"#).await;
+    let mut live = JsonLineStream::open(follower, "/db/subscribe?q=SELECT+count(*)+FROM+b").await;
+    live.next().await;
+    assert_eq!(
+        follower.get("/quorlite/settings").await.json()["changes_tables"],
+        json!([])
+    );
+    let mut only_a = JsonLineStream::open(follower, "/db/changes?tables=a").await;
+    let start = only_a.next().await["through"].clone();
+
+    // The first row is rolled back together with its marker, so the second row must write another.
+    let omitted = write(r#"["INSERT INTO b VALUES(1), (1)", "INSERT INTO b VALUES(1)"]"#).await;
+    assert_eq!(live.next().await["added"], json!([[1]]));
+    write(r#"["INSERT INTO b VALUES(2)", "INSERT INTO a VALUES(2)"]"#).await;
+    let mut only_b = JsonLineStream::open(follower, "/db/changes?tables=b").await;
+    let added = only_b.next().await["through"].clone();
+    write(r#"["INSERT INTO b VALUES(3)", "INSERT INTO a VALUES(3)"]"#).await;
+    assert_eq!(list_event_tables(&only_b.next().await), ["B"]);
+    for _ in 0..2 {
+        assert_eq!(list_event_tables(&only_a.next().await), ["a"]);
+    }
+    for node in [leader, follower] {
+        let mut resumed = JsonLineStream::open(node, &format!("/db/changes?tables=a,b&from={start}")).await;
+        resumed.next().await;
+        assert_eq!(resumed.next().await["gap"], json!({"from": omitted, "to": added}));
+        assert_eq!(list_event_tables(&resumed.next().await), ["B", "a"]);
+    }
+
+    leader
+        .post_text("/quorlite/settings", r#"{"changes_tables":["a"]}"#)
+        .await;
+    let ended = only_b.next().await;
+    assert!(ended["error"].as_str().unwrap().contains("changes=+b"), "{ended}");
+    write(r#"["INSERT INTO a VALUES(4)"]"#).await;
+    assert_eq!(list_event_tables(&only_a.next().await), ["a"]);
+}
+
+#[tokio::test]
+async fn webhook_filter_selects_future_tables_and_survives_a_new_table_list() {
+    let sink = TestWebhook::start(WebhookMode::Healthy).await;
+    let (temp_dir, dir) = temp_data_dir();
+    let config = temp_dir.path().join("cdc.json");
+    std::fs::write(
+        &config,
+        json!({"endpoint": sink.url, "table_filter": "^t$"}).to_string(),
+    )
+    .unwrap();
+    let server = TestServer::start(&dir, &["-cdc-config", config.to_str().unwrap()]).await;
+    let large = r#"["CREATE TABLE big(v)", "INSERT INTO big VALUES(zeroblob(1000000))"]"#;
+    server.post_text("/db/execute", large).await;
+    server
+        .post_text("/quorlite/settings", r#"{"changes_tables":["u"]}"#)
+        .await;
+    let settings = server.get("/quorlite/settings").await.json();
+    assert_eq!(settings["changes_tables"], json!(["u", "/^t$/"]));
+    server.post_text("/db/execute", CREATE_TABLE).await;
+    insert_rows(&server, 1).await;
+    sink.wait_for_groups(1).await;
+    assert_eq!(list_event_tables(&sink.documents.lock()[0]["payload"][0]), ["t"]);
+    let files = std::fs::read_dir(dir.join("cdc")).unwrap();
+    let bytes: u64 = files
+        .flatten()
+        .flat_map(|file| file.metadata())
+        .map(|file| file.len())
+        .sum();
+    assert!(bytes < 10_000, "{bytes}");
+}

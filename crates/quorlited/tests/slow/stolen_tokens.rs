@@ -91,10 +91,8 @@ impl Server {
     }
 
     async fn enable_capture(&self) {
-        self.send("app", "/db/subscribe", &json!(["SELECT 1"]))
-            .await
-            .read_until("rows")
-            .await;
+        let response = self.post("app", "/quorlite/settings", &json!({"changes": true})).await;
+        assert_eq!(response.status, 200, "{}", response.body);
     }
 
     async fn count_orders(&self, user: &str) -> Value {

@@ -15,6 +15,8 @@
 //! A virtual table appears as the shadow tables in which it stores its data, except for the
 //! [layout tables](crate::schema::fts5_layout) of FTS5. TEMP tables are not captured.
 //!
+//! If a table is not among the [`CapturedTables`], one marker takes the place of all its rows in an entry.
+//!
 //! For apply to be deterministic (invariant D3), capture must be enabled on all replicas or on none. With capture,
 //! SQLite deletes rows one by one instead of truncating a table, which changes the
 //! [row hash](crate::callbacks::row_hash) and can leave a different page layout.
@@ -25,16 +27,19 @@ use std::io::Read;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::{io, iter, mem};
 
 use parking_lot::Mutex;
 use prost::Message;
+use protocol::capture::CapturedTables;
 use protocol::changes::{Change, ChangeGroup, ChangeKind, ChangeRef, ChangedTable};
 use protocol::fault;
 use protocol::rows::CellRef;
 
+use crate::callbacks::table_filter::TableFilter;
 use crate::schema::fts5_layout::Fts5Tables;
 use crate::storage::disk;
 use crate::storage::disk::TemporaryFile;
@@ -86,6 +91,8 @@ struct CapturedChanges {
     /// The directory for temporary files.
     dir: PathBuf,
     spool: Spool,
+    /// Without a filter, as while recording, the changes of all tables are kept.
+    filter: Option<TableFilter>,
     /// The modified tables. Changes refer to them by index.
     tables: Vec<ModifiedTable>,
     /// Index of the first element of `tables` that was added since the last schema change. Earlier elements list the
@@ -105,6 +112,9 @@ struct ModifiedTable {
     name: Vec<u8>,
     /// The encoded [`ChangedTable`], or `None` until the table's column names have been read from the schema.
     encoded: Option<Vec<u8>>,
+    is_omitted: bool,
+    /// The offset of the table's [`ChangeKind::Omitted`] marker in the spool, if it has one.
+    marker_offset: Option<u64>,
 }
 
 impl RowChanges {
@@ -122,6 +132,18 @@ impl RowChanges {
         };
         self.is_enabled.store(is_enabled, Relaxed);
         self.is_recording.store(false, Relaxed);
+    }
+
+    /// Keeps only the row changes of `tables` until the next call of [`Self::set_enabled`], except while recording.
+    pub(crate) fn select_tables(&self, tables: CapturedTables) {
+        if !self.is_recording() {
+            self.captured.lock().filter = Some(TableFilter::new(tables));
+        }
+    }
+
+    /// Returns the argument of [`Self::select_tables`], if it is in effect.
+    pub(crate) fn selected_tables(&self) -> Option<Arc<CapturedTables>> {
+        Some(Arc::clone(&self.captured.lock().filter.as_ref()?.tables))
     }
 
     /// Records the captured changes until the next call of [`Self::set_enabled`].
@@ -192,7 +214,18 @@ impl RowChanges {
             return;
         }
         let table = captured.table_index(table);
-        captured.append(&ChangeRef { table, ..change });
+        let offset = captured.spool.len();
+        let modified = &mut captured.tables[table as usize];
+        if !modified.is_omitted || !change.kind.is_row() {
+            captured.append(&ChangeRef { table, ..change });
+        } else if modified.marker_offset.is_none() {
+            modified.marker_offset = Some(offset);
+            captured.append(&ChangeRef {
+                kind: ChangeKind::Omitted,
+                table,
+                ..ChangeRef::default()
+            });
+        }
     }
 
     /// Omits the layout tables of a virtual table that a dump has declared. SQLite treats them as ordinary tables until
@@ -235,7 +268,7 @@ impl RowChanges {
         fault!(KeepRolledBackChanges, return);
         let mut captured = self.captured.lock();
         if let Some(&length) = captured.savepoints.get(depth) {
-            captured.spool.truncate(length);
+            captured.truncate(length);
         }
     }
 
@@ -246,7 +279,7 @@ impl RowChanges {
 
     /// Discards the changes that were added since [`Self::buffered_bytes`] returned `bytes`.
     pub(crate) fn truncate(&self, bytes: u64) {
-        self.captured.lock().spool.truncate(bytes);
+        self.captured.lock().truncate(bytes);
     }
 
     /// Invalidates the cached columns of all tables after a possible schema change.
@@ -334,12 +367,32 @@ impl CapturedChanges {
         let known = self.tables[from..].iter().position(|known| known.name == table);
         let index = known.map_or(self.tables.len(), |index| from + index);
         if known.is_none() {
+            let name = String::from_utf8_lossy(table);
+            let is_omitted = self.filter.as_ref().is_some_and(|filter| !filter.selects(&name));
+            let encoded = if is_omitted {
+                Some(ChangeGroup::encode_table(&ChangedTable {
+                    name: name.into_owned(),
+                    columns: Vec::new(),
+                }))
+            } else {
+                self.encoded_tables.get(table).cloned()
+            };
             self.tables.push(ModifiedTable {
                 name: table.to_owned(),
-                encoded: self.encoded_tables.get(table).cloned(),
+                encoded,
+                is_omitted,
+                marker_offset: None,
             });
         }
         index as u32
+    }
+
+    /// Discards the changes from the spool offset `length` on.
+    fn truncate(&mut self, length: u64) {
+        self.spool.truncate(length);
+        for table in &mut self.tables {
+            table.marker_offset.take_if(|offset| *offset >= length);
+        }
     }
 
     fn append(&mut self, change: &ChangeRef<'_>) {

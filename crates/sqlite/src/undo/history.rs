@@ -184,7 +184,7 @@ impl History {
             ChangeKind::Update | ChangeKind::Delete => true,
             ChangeKind::Schema => sql_syntax::begins_with(&change.sql, &["ALTER", "DROP"]),
             ChangeKind::Redefined => self.schema.find_table(name).is_some(),
-            ChangeKind::Insert | ChangeKind::Renamed => false,
+            ChangeKind::Insert | ChangeKind::Renamed | ChangeKind::Omitted => false,
         }
     }
 
@@ -314,6 +314,7 @@ impl History {
         take_recording(writer, add_unmatched, |name, change| {
             match change.kind() {
                 ChangeKind::Schema => has_ddl = true,
+                ChangeKind::Omitted => unreachable!("a recording must have the changes of all tables"),
                 // A table that was dropped and created again can have the same definition, but has other rows.
                 ChangeKind::Redefined | ChangeKind::Renamed if self.guarded.contains(name) => {
                     return refuse_redefinition(index, name);

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use parking_lot::Mutex;
+use protocol::capture::CapturedTables;
 use protocol::time_zone::TimeZone;
 use protocol::version::ClusterVersion;
 use protocol::{Position, entry, fault};
@@ -304,6 +305,19 @@ impl DatabaseWriter {
         row_changes.set_enabled(is_on, self.path.parent().unwrap_or(Path::new("")));
         self.cached_connection.clear_cache();
         hooks::install_row_hooks(self.cached_connection.connection(), &self.context.callbacks);
+    }
+
+    /// Like [`Self::set_change_capture`], but keeps only the row changes of `tables`. `None` disables capture.
+    pub fn set_captured_tables(&mut self, tables: Option<CapturedTables>) {
+        self.set_change_capture(tables.is_some());
+        if let Some(tables) = tables {
+            self.context.callbacks.row_changes.select_tables(tables);
+        }
+    }
+
+    /// Returns the last argument of [`Self::set_captured_tables`].
+    pub fn captured_tables(&self) -> Option<Arc<CapturedTables>> {
+        self.context.callbacks.row_changes.selected_tables()
     }
 
     /// Returns whether row changes are captured.

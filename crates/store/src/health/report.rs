@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use prost::Message;
 use protocol::Position;
+use protocol::capture::CapturedTables;
 use protocol::entry::ExtensionSet;
 use protocol::version::ClusterVersion;
 use tokio::time::Instant;
@@ -104,6 +105,9 @@ pub(crate) struct HealthReport {
     /// True if the node requests that the cluster enable change capture.
     #[prost(bool, tag = "12")]
     pub wants_changes: bool,
+    /// The tables of that request. A node of 0.3.0 names none, and needs all.
+    #[prost(message, optional, tag = "111")]
+    pub wanted_tables: Option<CapturedTables>,
     /// True if the node delivers row changes to a webhook while it is the leader.
     #[prost(bool, tag = "110")]
     pub delivers_changes: bool,

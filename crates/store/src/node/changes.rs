@@ -1,7 +1,7 @@
 //! Enables change capture, and provides the captured row changes.
 //!
 //! Capture is a cluster setting, so only the leader can enable it. For example, when a client opens `/db/changes` on a
-//! follower, the follower sets a flag in its health report. The leader sees the flag in its next round of reports and
+//! follower, the follower lists the tables in its health report. The leader sees them in its next round of reports and
 //! proposes a settings change. Every node then captures the writes after that entry.
 
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use std::time::Duration;
 use apply::ApplyStatus;
 use apply::changes::ChangeLog;
 use net::BoxFuture;
+use protocol::capture::CapturedTables;
 use protocol::entry::SettingsChange;
 use tracing::info;
 
@@ -62,26 +63,44 @@ impl ChangeCapture {
 
     /// Returns whether change capture is enabled as of this node's applied index.
     pub fn is_enabled(&self) -> bool {
-        self.applier.captures_changes()
+        self.tables().is_some()
     }
 
-    /// Requests change capture for the cluster. The leader normally receives the request within a few seconds.
-    pub fn request(&self) {
-        self.changes.request_capture();
+    /// Returns the captured tables as of this node's applied index, or `None` if change capture is disabled.
+    pub fn tables(&self) -> Option<Arc<CapturedTables>> {
+        self.applier.captured_tables()
     }
 
-    /// Enables change capture starting with the next entry, unless capture is already enabled. Must be called on the
-    /// leader.
+    /// Returns whether change capture is enabled, and includes `tables`.
+    pub fn includes(&self, tables: &CapturedTables) -> bool {
+        self.tables().is_some_and(|captured| captured.includes(tables))
+    }
+
+    /// Requests that the cluster capture `tables`. The leader normally receives the request within a few seconds.
+    pub fn request(&self, tables: &CapturedTables) {
+        if !self.includes(tables) {
+            self.changes.request_capture(tables);
+        }
+    }
+
+    /// Like [`Self::add_tables`], for all tables.
     pub fn enable(&self, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
+        self.add_tables(CapturedTables::all(), timeout)
+    }
+
+    /// Captures `tables` starting with the next entry, unless they are already captured. Must be called on the leader.
+    pub fn add_tables(&self, tables: CapturedTables, timeout: Duration) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
             // The initial settings of a new cluster may already enable capture.
             let initialized = tokio::time::timeout(timeout, self.writer.initialize_settings()).await;
             initialized.map_err(|_| Error::EnqueueTimeout)??;
-            if self.is_enabled() {
+            if self.includes(&tables) {
                 return Ok(());
             }
             let change = SettingsChange {
                 captures_changes: Some(true),
+                captured_tables: Some(tables),
+                adds_captured_tables: true,
                 ..SettingsChange::default()
             };
             self.writer.change_settings(change, timeout).await?;

@@ -195,7 +195,8 @@ impl PeerServer {
         report.archived = state.archived_index.load(Ordering::Relaxed);
         report.upload_attempt = state.running_upload.attempt();
         report.delivers_changes = self.changes.delivery_poll_interval().is_some();
-        report.wants_changes = self.changes.is_capture_requested();
+        report.wanted_tables = self.changes.requested_tables();
+        report.wants_changes = report.wanted_tables.is_some();
         report.entry_memory_max = self.databases.options().limits.entry_memory_max;
         report.apply_time_max_ms = state.applier.apply_time_max_ms();
         report.unreachable_voters = self.node.health.peers().list_unreachable_voters(self.node.id);

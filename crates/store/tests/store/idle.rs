@@ -59,7 +59,9 @@ async fn read_replicas_poll_the_voters_but_not_each_other() {
         assert_eq!(replica.monitor().list_problems(), []);
     }
     // The leader still receives the reports of the replicas.
-    cluster.nodes[5].change_capture().request();
+    cluster.nodes[5]
+        .change_capture()
+        .request(&protocol::capture::CapturedTables::all());
     tokio::time::sleep(test_size::choose(MINUTE / 4, MINUTE)).await;
     assert!(leader.change_capture().is_enabled());
 }

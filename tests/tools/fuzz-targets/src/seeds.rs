@@ -647,6 +647,7 @@ fn sample_settings() -> ClusterSettings {
         last_load_index: 0,
         pauses_writes: false,
         time_zone: Some(protocol::time_zone::TimeZone::utc()),
+        captured_tables: Some(protocol::capture::CapturedTables::from_names(["t"])),
     }
 }
 

@@ -10,6 +10,9 @@
 //! An update or delete must find its old row in the mirror, so a missing, duplicated or reordered change is detected
 //! immediately. After a gap or a reset in the feed, the consumer copies a node's content again, as the feed's protocol
 //! requires.
+//!
+//! Capture is sometimes off, and sometimes limited to a few tables. The change log must then mark each entry that has
+//! changed another table, or the mirror would silently miss its rows.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,6 +21,7 @@ use std::time::Duration;
 use apply::changes::reader::ChangeItem;
 use http_api::json::changes::ChangeView;
 use mutation::Mutation;
+use protocol::capture::CapturedTables;
 use protocol::changes::{Change, ChangeGroup, ChangeKind};
 use protocol::entry::SettingsChange;
 use protocol::request::{Cell, RequestKind, Statement, Value};
@@ -41,6 +45,9 @@ const CRASH_ONE_IN: u64 = 5;
 
 /// About one poll in this many disables change capture until the next poll.
 const CAPTURE_OFF_ONE_IN: u64 = 40;
+
+/// About one poll in this many limits change capture to some tables until the next poll.
+const CAPTURE_SOME_ONE_IN: u64 = 8;
 
 /// Timeout for enabling or disabling change capture, and for the writes that test the new setting.
 const CAPTURE_TOGGLE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -131,13 +138,23 @@ impl FeedConsumer {
         }
     }
 
-    /// Keeps change capture enabled, but occasionally disables it until the next poll.
+    /// Keeps change capture enabled, but occasionally disables or limits it until the next poll.
     async fn toggle_capture(&mut self) {
         let Some((_, leader)) = self.world.leader() else { return };
         let is_on = !self.rng.one_in(CAPTURE_OFF_ONE_IN);
-        if leader.node.change_capture().is_enabled() != is_on {
+        let mut captured_tables = None;
+        if self.rng.one_in(CAPTURE_SOME_ONE_IN) {
+            let omitted = *self.rng.pick(&MIRRORED_TABLES);
+            let mut tables = CapturedTables::from_names(MIRRORED_TABLES.iter().filter(|table| **table != omitted));
+            tables.add(&CapturedTables::from_pattern(probes::TABLE));
+            captured_tables = Some(tables);
+        }
+        let capture = leader.node.change_capture();
+        let was_on = capture.is_enabled();
+        if was_on != is_on || is_on && (captured_tables.is_some() || !capture.includes(&CapturedTables::all())) {
             let change = SettingsChange {
                 captures_changes: Some(is_on),
+                captured_tables,
                 ..SettingsChange::default()
             };
             // If the settings change fails, a later poll tries again.
@@ -146,7 +163,9 @@ impl FeedConsumer {
                 .writer()
                 .change_settings(change, CAPTURE_TOGGLE_TIMEOUT)
                 .await;
-            Self::fill_and_empty_table(&leader.node).await;
+            if was_on != is_on {
+                Self::fill_and_empty_table(&leader.node).await;
+            }
         }
     }
 
@@ -242,6 +261,9 @@ impl Mirror {
             match item {
                 ChangeItem::Gap { .. } => return Err(CatchUpError::MustRestart),
                 ChangeItem::Group(group) if group.is_reset => return Err(CatchUpError::MustRestart),
+                ChangeItem::Group(group) if view.find_omitted_table(&group).is_some() => {
+                    return Err(CatchUpError::MustRestart);
+                }
                 ChangeItem::Group(group) => self.apply_change_group(&group).map_err(CatchUpError::InvalidFeed)?,
             }
         }

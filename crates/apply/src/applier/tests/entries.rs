@@ -63,6 +63,7 @@ fn membership_and_settings_are_stored_and_survive_a_restart() {
         last_load_index: 0,
         pauses_writes: false,
         time_zone: None,
+        captured_tables: None,
     };
     let membership = Bytes::from_static(b"members");
     let replies = fixture.applier().apply(&[

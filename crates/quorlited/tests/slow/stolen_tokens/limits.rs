@@ -214,7 +214,11 @@ async fn restricted_user_does_not_turn_capture_on() {
     assert!(names_setting(
         server.post("thief", "/db/subscribe", &json!(["nonsense"])).await
     ));
-    server.enable_capture().await;
+    // The capture of another table is enough for a live query, but not for the feed.
+    let other_table = json!({"changes_tables": ["other"]});
+    assert_eq!(server.post("app", "/quorlite/settings", &other_table).await.status, 200);
+    let rejected = server.node.get(&with_ticket).await;
+    assert!(rejected.status == 401 && rejected.body.contains("changes=+orders"));
     let mut live = server
         .send("thief", "/db/subscribe", &json!(["SELECT v FROM orders"]))
         .await;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use apply::changes::ChangeLog;
+use protocol::capture::CapturedTables;
 use tracing::warn;
 
 use crate::environment::Clock;
@@ -40,16 +41,20 @@ impl Subscriber for CaptureMonitor {
         let changes = self.capture.log();
         let delivered = round.reports.values().map(|report| report.delivered).max();
         changes.set_delivered(delivered.unwrap_or(0));
-        if self.capture.is_enabled() {
+        if let Some(captured) = self.capture.tables() {
             // Otherwise this node's request would enable capture again after an operator has disabled it.
-            changes.clear_capture_request();
+            changes.fulfill_capture_request(&captured);
+        }
+        let mut requested = changes.requested_tables();
+        for report in round.reports.values().filter(|report| report.wants_changes) {
+            let tables = report.wanted_tables.clone().unwrap_or_else(CapturedTables::all);
+            requested.get_or_insert_default().add(&tables);
+        }
+        let Some(requested) = requested else { return };
+        if !self.raft_node.is_leader(Leadership::Active) || self.state.apply_wait.reason().is_some() {
             return;
         }
-        let is_requested = changes.is_capture_requested() || round.reports.values().any(|report| report.wants_changes);
-        if !is_requested || !self.raft_node.is_leader(Leadership::Active) || self.state.apply_wait.reason().is_some() {
-            return;
-        }
-        if let Err(error) = self.capture.enable(self.timeout).await {
+        if let Err(error) = self.capture.add_tables(requested, self.timeout).await {
             warn!(%error, "could not enable change capture");
         }
     }
