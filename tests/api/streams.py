@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 
 from requests.adapters import HTTPAdapter
 
-STREAM_PATHS = ("/db/changes", "/db/subscribe")
+STREAM_PATHS = ("/db/changes", "/db/subscribe", "/db/watch")
 
 original_send = HTTPAdapter.send
 

@@ -21,6 +21,7 @@ mod stored_sql;
 mod stream;
 mod surrogates;
 mod transport;
+pub mod watch;
 
 use futures_util::stream::{iter, unfold};
 use futures_util::{Stream, StreamExt};

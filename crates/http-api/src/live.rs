@@ -6,13 +6,15 @@
 //!
 //! For example, a subscriber to `SELECT id, name FROM pet` first receives the full result. After an insert into `pet`,
 //! it receives `{"index":812,"added":[[3,"Rex"]]}`. Subscribers to an identical query share one task, so the query runs
-//! once for all of them.
+//! once for all of them. A query that has read the clock, e.g. in `WHERE starts_at <= unixepoch()`, also reruns on a
+//! timer. Subscribers in the format [`CellFormat::Plain`] receive whole results instead of differences.
 //!
 //! Invariant: each result carries the log index that it reflects. A client that continues with the change feed after
 //! that index misses no changes.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::ControlFlow;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -26,7 +28,7 @@ use protocol::request::Statement;
 use protocol::rows::{CellRef, Columns, ReadEnd, ResultEnd, RowSink};
 use service::changes::{CapturedTables, require_change_capture};
 use service::changes::{ChangeItem, ChangeReader, EventId, WithoutValues};
-use service::read::{CHUNK_BYTES, Reads, WAL_LIMIT_MESSAGE, run_cpu_bound};
+use service::read::{CHUNK_BYTES, Reads, WAL_LIMIT_MESSAGE, run_cpu_bound, take_wall_clock_use};
 use service::{
     Caller, CallerIdentity, EncodeError, Error, FailureKind, ReadConsistency, ReadLevel, ResponseBody, ResultEncoder,
     Service, SqlRequest,
@@ -42,6 +44,11 @@ mod tests;
 
 /// Minimum interval between runs of a query. Writes during the interval appear in the next result.
 const RUN_INTERVAL_MIN: Duration = Duration::from_millis(20);
+
+/// The pause after a run that has read the clock. The pause after a slow run is [`CLOCK_PAUSE_FACTOR`] times its duration,
+/// so that an expensive query does not occupy a core.
+const CLOCK_PAUSE_MIN: Duration = Duration::from_secs(1);
+const CLOCK_PAUSE_FACTOR: u32 = 10;
 
 /// The time that the node's rate limiter charges for each message to a subscriber. At 100 µs per message, a node sends
 /// an average of at most 10,000 messages per second. With many subscribers, queries therefore run less often and each
@@ -189,8 +196,12 @@ struct ResultVersion {
 struct ResultSet {
     /// The last log index that the result reflects.
     index: u64,
+    /// The cluster whose log `index` refers to.
+    cluster_id: u64,
     /// The column names as a JSON array.
     columns: Vec<u8>,
+    /// The declared types as a JSON array, or empty unless the format is [`CellFormat::Plain`].
+    types: Vec<u8>,
     rows: Vec<Row>,
     /// The approximate JSON size of the rows.
     bytes: u64,
@@ -213,7 +224,9 @@ struct Row {
 /// A client's subscription to a query.
 pub struct Subscription {
     /// Keeps the query running while this subscription exists.
-    _live_query: Arc<LiveQuery>,
+    live_query: Arc<LiveQuery>,
+    /// The applied index at the time of subscribing. A shared result that is still current can have a lower index.
+    start_index: u64,
     versions: watch::Receiver<Arc<ResultVersion>>,
     /// The version that was last sent to the client.
     last: Option<Arc<ResultVersion>>,
@@ -251,7 +264,12 @@ impl Subscription {
         }
         // A live query needs only the names of the changed tables, which are stored for all tables.
         require_change_capture(service.node(), caller, &CapturedTables::default()).await?;
-        let required_index = wait_for_read_consistency(service, caller, &read).await?;
+        let confirmed = wait_for_read_consistency(service, caller, &read).await;
+        let required_index = confirmed.map_err(|error| match format {
+            // A driver tries another node, e.g. after a stale read.
+            CellFormat::Plain => Error::new(FailureKind::Busy, error.to_string()),
+            _ => error,
+        })?;
         let query_key = QueryKey {
             encoded_statement: statement.encode_to_vec(),
             key_columns: key.to_owned(),
@@ -297,7 +315,8 @@ impl Subscription {
         }
         Ok(Self {
             versions,
-            _live_query: live_query,
+            live_query,
+            start_index: required_index,
             last: None,
             identity,
         })
@@ -315,9 +334,9 @@ impl MessageSource for Subscription {
             // The client has missed one or more versions, so compute the difference from the last version that it
             // received.
             Some(last) => run_cpu_bound(result_bytes(&last.result) + result_bytes(&version.result), || {
-                make_diff_message(&last.result, &version.result)
+                make_update_message(self.live_query.key.format, &last.result, &version.result)
             }),
-            None => make_full_result_message(&version.result),
+            None => make_full_result_message(&version.result, self.start_index),
         };
         self.last = Some(version);
         let message = FeedMessage {
@@ -422,6 +441,8 @@ fn start_live_query(
         applied_before_run: 0,
         rate_limiter: Arc::clone(&queries.rate_limiter),
         next_run: Instant::now(),
+        has_read_clock: Arc::default(),
+        clock_run: None,
     };
     tokio::spawn(runner.run());
     Ok(live_query)
@@ -447,6 +468,10 @@ struct LiveQueryRunner {
     rate_limiter: Arc<MessageRateLimiter>,
     /// The earliest time of the next run.
     next_run: Instant,
+    /// Whether the latest statement has read the clock. The thread that runs the statement sets this.
+    has_read_clock: Arc<AtomicBool>,
+    /// When the query must run again even if no table changes, because it depends on the time.
+    clock_run: Option<Instant>,
 }
 
 impl LiveQueryRunner {
@@ -475,13 +500,16 @@ impl LiveQueryRunner {
             if is_changed {
                 tokio::time::sleep_until(self.next_run).await;
             }
-            self.reader.wait_for_changes().await;
+            match self.clock_run {
+                Some(at) => drop(tokio::time::timeout_at(at, self.reader.wait_for_changes()).await),
+                None => self.reader.wait_for_changes().await,
+            }
             // Some writes, such as in-place vector updates and `PRAGMA user_version`, produce no row changes. If the
             // query's tables are unknown, every entry therefore triggers a rerun.
             is_changed =
                 self.scan_changes().await || self.tables.is_none() && self.reader.position() > self.applied_before_run;
             let previous_zone = std::mem::replace(&mut time_zone, self.service.node().reader().time_zone());
-            is_changed |= previous_zone != time_zone;
+            is_changed |= previous_zone != time_zone || self.clock_run.is_some_and(|at| at <= Instant::now());
         }
     }
 
@@ -536,27 +564,34 @@ impl LiveQueryRunner {
         if self.tables.is_none() {
             self.tables = self.find_tables().await;
         }
-        let statements = vec![self.statement.clone(), Statement::visible_index_query()];
+        // The client's statement runs last, so that `has_read_clock` describes it, and not an earlier read on its thread.
+        let statements = vec![Statement::visible_index_query(), self.statement.clone()];
+        let started_at = Instant::now();
         let result = match self.query(&self.caller, statements, self.format).await {
             Err(None) => return false,
             Err(Some(error)) => Err(error),
             Ok(results) => Ok(results),
         };
         let is_first_run = self.versions.borrow().number == 0;
-        let result = result.and_then(|mut results| {
-            let last = results.pop();
-            let index = if results.is_empty() { None } else { last };
-            let index = index.and_then(|index| parse_integer_row(index.ok()?.rows.first()?).first().copied());
-            let mut result = results.pop().unwrap_or_else(|| Ok(ResultSet::default()))?;
+        let result = result.and_then(|results| {
+            let mut results = results.into_iter();
+            let index = results.next();
+            let index = index.transpose()?;
+            let index = index.and_then(|index| parse_integer_row(index.rows.first()?).first().copied());
+            let mut result = results.next().unwrap_or_else(|| Ok(ResultSet::default()))?;
             result.check_key_columns(&self.key)?;
             if is_first_run && Share::Subscriptions.reserve(result.update_bytes()).is_err() {
                 return Err(NO_ROOM_FOR_UPDATE_MESSAGE.to_owned());
             }
-            // The second statement can fail, e.g. with a timeout. In that case, use the applied index from before the
-            // run; the result reflects at least that index.
             result.index = index.unwrap_or(applied);
+            result.cluster_id = self.service.node().membership().cluster_id();
             Ok(result)
         });
+        // A run that has failed may not have reached the clock.
+        let depends_on_time =
+            self.has_read_clock.load(Ordering::Relaxed) || result.is_err() && self.clock_run.is_some();
+        let pause = CLOCK_PAUSE_MIN.max(started_at.elapsed() * CLOCK_PAUSE_FACTOR);
+        self.clock_run = depends_on_time.then(|| Instant::now() + pause);
         let last = Arc::clone(&self.versions.borrow());
         let result_index = result.as_ref().map_or(applied, |result| result.index);
         // No subscriber has an earlier result than the first, whose difference would be another copy of it.
@@ -564,7 +599,7 @@ impl LiveQueryRunner {
             Bytes::new()
         } else {
             run_cpu_bound(result_bytes(&last.result) + result_bytes(&result), || {
-                make_diff_message(&last.result, &result)
+                make_update_message(self.format, &last.result, &result)
             })
         };
         if is_first_run || !diff.is_empty() {
@@ -658,7 +693,10 @@ impl LiveQueryRunner {
         };
         let served = self
             .service
-            .query(caller, sql, || ResultLineEncoder::new(&self.key, format))
+            .query(caller, sql, || ResultLineEncoder {
+                has_read_clock: Arc::clone(&self.has_read_clock),
+                ..ResultLineEncoder::new(&self.key, format)
+            })
             .await;
         use FailureKind::{Busy, NoLeader, NotOpen, NotReady};
         let served = served.map_err(|error| match error.kind() {
@@ -685,8 +723,8 @@ impl LiveQueryRunner {
             lines.extend_from_slice(&chunk);
         }
         let mut results = run_cpu_bound(lines.len() as u64, || parse_results(&lines.into()));
-        if let Some(Ok(first)) = results.first_mut() {
-            first.memory = Some(memory);
+        if let Some(Ok(last)) = results.last_mut() {
+            last.memory = Some(memory);
         }
         Ok(results)
     }
@@ -735,10 +773,13 @@ struct ResultLineEncoder {
     format: CellFormat,
     /// Set if the current result has a value that `format` cannot represent.
     has_invalid_text: bool,
+    /// Receives whether each statement has read the clock.
+    has_read_clock: Arc<AtomicBool>,
     out: OutputBuffer,
 }
 
 const COLUMNS_TAG: u8 = b'C';
+const TYPES_TAG: u8 = b'T';
 const ROW_TAG: u8 = b'R';
 const FAILED_TAG: u8 = b'F';
 const END_TAG: u8 = b'E';
@@ -750,6 +791,7 @@ impl ResultLineEncoder {
             key_positions: Vec::new(),
             format,
             has_invalid_text: false,
+            has_read_clock: Arc::default(),
             out: OutputBuffer::default(),
         }
     }
@@ -775,6 +817,11 @@ impl RowSink for ResultLineEncoder {
         self.out.push(COLUMNS_TAG);
         self.write_array(|json| columns.names.iter().for_each(|name| json.string(name)));
         self.out.push(b'\n');
+        if self.format == CellFormat::Plain {
+            self.out.push(TYPES_TAG);
+            self.write_array(|json| columns.types.iter().for_each(|name| json.string(name)));
+            self.out.push(b'\n');
+        }
         ControlFlow::Continue(())
     }
 
@@ -797,6 +844,7 @@ impl RowSink for ResultLineEncoder {
     }
 
     fn end(&mut self, end: ResultEnd, _: Duration) -> ControlFlow<()> {
+        self.has_read_clock.store(take_wall_clock_use(), Ordering::Relaxed);
         let has_invalid_text = std::mem::take(&mut self.has_invalid_text);
         match end {
             ResultEnd::Complete if has_invalid_text => {
@@ -844,6 +892,7 @@ fn parse_results(lines: &Bytes) -> Vec<Result<ResultSet, String>> {
     for line in lines.split(|byte| *byte == b'\n') {
         match line.split_first() {
             Some((&COLUMNS_TAG, columns)) => result.columns = columns.to_vec(),
+            Some((&TYPES_TAG, types)) => result.types = types.to_vec(),
             Some((&ROW_TAG, row)) => {
                 let tab = row.iter().position(|byte| *byte == b'\t').unwrap_or(0);
                 result.bytes += row.len() as u64;
@@ -863,14 +912,18 @@ fn parse_results(lines: &Bytes) -> Vec<Result<ResultSet, String>> {
     results
 }
 
-/// Returns the message that contains a full result.
-fn make_full_result_message(result: &Result<ResultSet, String>) -> Bytes {
+/// Returns the message that contains a full result, which is known to be current at `index_min` too.
+fn make_full_result_message(result: &Result<ResultSet, String>, index_min: u64) -> Bytes {
     let mut json = JsonWriter::appending_to(OutputBuffer::new(Share::Subscriptions, 0));
     json.begin_object();
     match result {
         Ok(result) => {
-            json.key("index").integer(result.index);
+            json.key("index").integer(result.index.max(index_min));
+            json.key("cluster_id").string(format!("{:016x}", result.cluster_id));
             json.key("columns").raw(&result.columns);
+            if !result.types.is_empty() {
+                json.key("types").raw(&result.types);
+            }
             write_rows(&mut json, "rows", &result.rows.iter().collect::<Vec<_>>());
         }
         Err(error) => {
@@ -881,16 +934,30 @@ fn make_full_result_message(result: &Result<ResultSet, String>) -> Bytes {
     json.out.take()
 }
 
+/// Returns the message that brings a subscriber from one result to another, or no bytes if they are equal.
+fn make_update_message(
+    format: CellFormat,
+    before: &Result<ResultSet, String>,
+    after: &Result<ResultSet, String>,
+) -> Bytes {
+    match (format, before, after) {
+        (CellFormat::Plain, Ok(old), Ok(new)) if (&old.types, &old.rows) != (&new.types, &new.rows) => {
+            make_full_result_message(after, 0)
+        }
+        _ => make_diff_message(before, after),
+    }
+}
+
 /// Returns the message with the difference between two results, or no bytes if there is none.
 fn make_diff_message(before: &Result<ResultSet, String>, after: &Result<ResultSet, String>) -> Bytes {
     let (Ok(old), Ok(new)) = (before, after) else {
         return match (before, after) {
             (Err(before), Err(after)) if before == after => Bytes::new(),
-            (_, _) => make_full_result_message(after),
+            (_, _) => make_full_result_message(after, 0),
         };
     };
     if old.columns != new.columns {
-        return make_full_result_message(after);
+        return make_full_result_message(after, 0);
     }
     // Compare the results as multisets, because a result may contain duplicate rows.
     let mut counts = HashMap::<&Row, usize>::with_capacity(old.rows.len());

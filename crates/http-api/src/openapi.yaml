@@ -284,6 +284,26 @@ paths:
         - $ref: "#/components/parameters/timeout"
       requestBody: { $ref: "#/components/requestBodies/Statements" }
       responses: *stream
+  /db/watch:
+    post:
+      tags: [data]
+      summary: Receive each whole result of a query, for the drivers' watch()
+      description: See "Live queries" in docs/internals/retries.md.
+      operationId: watch
+      parameters:
+        - name: after
+          in: query
+          description: The cluster ID and the index of the previous result. A node that is behind it responds with 503.
+          schema: { type: string, pattern: "^([0-9a-f]+-){0,2}[0-9]+$" }
+        - $ref: "#/components/parameters/libsql_level"
+        - $ref: "#/components/parameters/freshness"
+        - $ref: "#/components/parameters/freshness_strict"
+        - $ref: "#/components/parameters/timeout"
+      requestBody:
+        required: true
+        content:
+          application/json: { schema: { type: object }, example: { stmt: { sql: SELECT 1 } } }
+      responses: *stream
   /db/ticket:
     post:
       tags: [data]

@@ -44,6 +44,7 @@ static ROUTES: &[&[ApiRoute]] = &[
     libsql::ROUTES,
     libsql::ROOT_ROUTES,
     changes::ROUTES,
+    libsql::watch::ROUTES,
     console::ROUTES,
     transfer::ROUTES,
     recovery::ROUTES,

@@ -50,6 +50,7 @@ pub(crate) use self::remote::render;
 pub(crate) use self::spool::ResultSpool;
 pub use self::spool::Spool;
 pub use self::thread::WAL_LIMIT_MESSAGE;
+pub use sqlite::clock::take_wall_clock_use;
 
 #[cfg(test)]
 mod tests;

@@ -52,5 +52,11 @@ pub fn with_sqlite_clock<T>(clock_us: i64, work: impl FnOnce() -> T) -> T {
     work()
 }
 
+/// Returns whether a query on this thread has read the wall clock since the previous call. SQLite reports this through
+/// the VFS, so it is true for `date('now')` in a view, and false for `date(created_at)`.
+pub fn take_wall_clock_use() -> bool {
+    vfs::HAS_READ_WALL_CLOCK.take()
+}
+
 /// A monotonic clock, injected so that the simulator can replace it.
 pub type MonotonicClock = Arc<dyn Fn() -> Instant + Send + Sync>;

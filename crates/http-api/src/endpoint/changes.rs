@@ -130,11 +130,17 @@ async fn handle_changes(request: &mut ApiRequest, service: &Service) -> HandlerR
         feed: FeedEncoder::new(ChangeView::all()),
     };
     source.restrict_to(&request.caller.identity);
-    Ok(make_streaming_response(request, service.node(), condition, source))
+    Ok(make_streaming_response(
+        request,
+        service.node(),
+        condition,
+        source,
+        HEARTBEAT_INTERVAL,
+    ))
 }
 
 /// Checks that this node can keep a new stream current.
-fn admit_stream(request: &ApiRequest, service: &Service) -> Result<StreamCondition, Box<ApiResponse>> {
+pub(crate) fn admit_stream(request: &ApiRequest, service: &Service) -> Result<StreamCondition, Box<ApiResponse>> {
     match StreamCondition::admit(service.node(), &request.caller, request.params.query_consistency()) {
         Ok(condition) => Ok(condition),
         Err(error) if client_should_reconnect(request, &error) => Err(make_reconnect_response().into()),
@@ -181,6 +187,7 @@ async fn handle_subscribe(request: &mut ApiRequest, service: &Service) -> Handle
             service.node(),
             condition,
             subscription,
+            HEARTBEAT_INTERVAL,
         )),
         Err(error) if client_should_reconnect(request, &error) => Ok(make_reconnect_response()),
         Err(error) => Err(failure::sql_error(request, &error).into()),
@@ -452,11 +459,12 @@ impl MessageSource for ChangeSource {
 }
 
 /// Streams the messages of `source` until the client disconnects, the node stops, or `condition` no longer holds.
-fn make_streaming_response(
+pub(crate) fn make_streaming_response(
     request: &ApiRequest,
     node: &Node,
     condition: StreamCondition,
     source: impl MessageSource,
+    heartbeat_interval: Duration,
 ) -> ApiResponse {
     let (framing, content_type) = if accepts_event_stream(request) {
         (Framing::EventStream, SSE_CONTENT_TYPE)
@@ -470,6 +478,7 @@ fn make_streaming_response(
         identity: request.caller.identity.clone(),
         checked_at: request.caller.started_at.into(),
         framing,
+        heartbeat_interval,
         has_begun: false,
         source,
     };
@@ -500,6 +509,7 @@ struct OpenStream<S> {
     /// When the permission was last checked.
     checked_at: Instant,
     framing: Framing,
+    heartbeat_interval: Duration,
     has_begun: bool,
     source: S,
 }
@@ -512,7 +522,7 @@ impl<S: MessageSource> OpenStream<S> {
             return Some((render_heartbeat(self.source.heartbeat_id(), self.framing).into(), true));
         }
         let mut stopping = self.state.subscribe_to_stop();
-        let next_heartbeat = Instant::now() + HEARTBEAT_INTERVAL;
+        let next_heartbeat = Instant::now() + self.heartbeat_interval;
         loop {
             if self.checked_at.elapsed() >= PERMISSION_CHECK_INTERVAL
                 && let Err(error) = self.check_access().await

@@ -20,7 +20,7 @@ use protocol::rows::CellRef;
 use service::changes::{ChangeSelection, EventIdSource};
 use service::read::run_cpu_bound;
 
-use crate::json::results::{ResponseStyle, push_stored_real};
+use crate::json::results::{ResponseStyle, push_stored_real, write_plain_value};
 use crate::json::writer::{self, JsonWriter, Pretty};
 
 #[cfg(test)]
@@ -59,6 +59,8 @@ pub enum CellFormat {
     StoredLossy,
     /// The change feed's `exact`: text that is not valid UTF-8 is written as `{"text":[BYTE,…]}`.
     Exact,
+    /// `/db/watch`: the format of libSQL's `plain_rows`, which the drivers decode.
+    Plain,
 }
 
 impl From<ResponseStyle> for CellFormat {
@@ -88,6 +90,7 @@ impl CellFormat {
     /// Writes a value according to its storage class. Text that is not valid UTF-8 is written like a BLOB.
     pub(crate) fn write_cell(self, json: &mut JsonWriter, cell: CellRef<'_>) {
         match (cell, self) {
+            (_, Self::Plain) => json.value(|out| write_plain_value(out, cell)),
             (CellRef::Null, _) => json.null(),
             (CellRef::Integer(value), _) => json.integer(value),
             (CellRef::Real(value), Self::Stored | Self::StoredLossy | Self::Exact) => {

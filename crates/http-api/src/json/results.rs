@@ -651,6 +651,29 @@ pub(super) fn push_stored_real(out: &mut OutputBuffer, value: f64) {
     }
 }
 
+/// Appends a value as plain JSON, or as an object if JSON has no exact form for it. A number is a REAL if and only if it
+/// has a decimal point or an exponent.
+pub(crate) fn write_plain_value(out: &mut OutputBuffer, cell: CellRef<'_>) {
+    let mut write_bytes = |start: &[u8], bytes| {
+        out.extend_from_slice(start);
+        writer::push_base64(out, &STANDARD, bytes);
+        out.push(b'}');
+    };
+    match cell {
+        CellRef::Blob(bytes) => write_bytes(b"{\"blob\":", bytes),
+        CellRef::Text(text) if str::from_utf8(text).is_err() => write_bytes(b"{\"text\":", text),
+        CellRef::Text(text) => push_string(out, text),
+        CellRef::Null => out.extend_from_slice(b"null"),
+        CellRef::Integer(value) => out.extend_from_slice(itoa::Buffer::new().format(value).as_bytes()),
+        CellRef::Real(value) if value.is_finite() => {
+            out.extend_from_slice(zmij::Buffer::new().format_finite(value).as_bytes());
+        }
+        // SQLite has no NaN, so the value is an infinity.
+        CellRef::Real(value) if value < 0.0 => out.extend_from_slice(b"{\"real\":\"-Infinity\"}"),
+        CellRef::Real(_) => out.extend_from_slice(b"{\"real\":\"Infinity\"}"),
+    }
+}
+
 #[derive(Debug)]
 struct Column {
     /// The column's name as a JSON string, qualified with the table name if requested.

@@ -11,7 +11,6 @@
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use memory::{Exhausted, OutputBuffer, Reservation, Share};
@@ -23,6 +22,7 @@ use service::{Error, FailureKind, ResponseBody, TruncatedBody, WriteOutcome};
 use sql_syntax::StatementKind;
 use tokio::sync::mpsc;
 
+use crate::json::results::write_plain_value;
 use crate::json::writer::{push_base64, push_string};
 use crate::libsql::message::{BASE64, StepCondition};
 
@@ -541,29 +541,6 @@ pub fn write_columns(out: &mut OutputBuffer, names: &[String], types: &[String])
             None => out.extend_from_slice(b"null"),
         }
         out.push(b'}');
-    }
-}
-
-/// Appends a value as plain JSON, or as an object if JSON has no exact form for it. A number is a REAL if and only if it
-/// has a decimal point or an exponent.
-fn write_plain_value(out: &mut OutputBuffer, cell: CellRef<'_>) {
-    let mut write_bytes = |start: &[u8], bytes| {
-        out.extend_from_slice(start);
-        push_base64(out, &STANDARD, bytes);
-        out.push(b'}');
-    };
-    match cell {
-        CellRef::Blob(bytes) => write_bytes(b"{\"blob\":", bytes),
-        CellRef::Text(text) if str::from_utf8(text).is_err() => write_bytes(b"{\"text\":", text),
-        CellRef::Text(text) => push_string(out, text),
-        CellRef::Null => out.extend_from_slice(b"null"),
-        CellRef::Integer(value) => out.extend_from_slice(itoa::Buffer::new().format(value).as_bytes()),
-        CellRef::Real(value) if value.is_finite() => {
-            out.extend_from_slice(zmij::Buffer::new().format_finite(value).as_bytes());
-        }
-        // SQLite has no NaN, so the value is an infinity.
-        CellRef::Real(value) if value < 0.0 => out.extend_from_slice(b"{\"real\":\"-Infinity\"}"),
-        CellRef::Real(_) => out.extend_from_slice(b"{\"real\":\"Infinity\"}"),
     }
 }
 

@@ -563,7 +563,7 @@ fn into_text(source: SqlSource) -> Result<String, HranaError> {
 }
 
 /// Validates and classifies a statement without accessing the database.
-fn validate_statement(statement: message::HranaStatement) -> Result<ClassifiedStatement, HranaError> {
+pub fn validate_statement(statement: message::HranaStatement) -> Result<ClassifiedStatement, HranaError> {
     let text = into_text(statement.text)?;
     run_cpu_bound(text.len() as u64, || {
         ClassifiedStatement::with_arguments(&text, statement.arguments)

@@ -56,7 +56,7 @@ fn query_error_is_reported_once() {
     );
     assert!(make_diff_message(&failed, &failed).is_empty());
     let again = make_diff_message(&failed, &make_result("", &[(1, "a")]));
-    assert_eq!(again, make_full_result_message(&make_result("", &[(1, "a")])));
+    assert_eq!(again, make_full_result_message(&make_result("", &[(1, "a")]), 0));
 }
 
 #[test]

@@ -55,7 +55,14 @@ const LIBSQL_PATHS: [&str; 6] = [
 ];
 
 /// Path prefixes of the endpoints whose POST requests can be repeated harmlessly.
-const REPEATABLE_PATHS: [&str; 5] = ["/db/query", "/db/sql", "/db/subscribe", "/db/ticket", "/db/transaction"];
+const REPEATABLE_PATHS: [&str; 6] = [
+    "/db/query",
+    "/db/sql",
+    "/db/subscribe",
+    "/db/ticket",
+    "/db/transaction",
+    "/db/watch",
+];
 
 /// Path prefixes of the other endpoints that run statements.
 const LEADER_PATHS: [&str; 4] = ["/db/execute", "/db/query", "/db/request", "/db/transaction"];

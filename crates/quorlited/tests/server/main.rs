@@ -15,6 +15,7 @@ mod docker_entrypoint;
 mod extensions;
 mod frozen_formats;
 mod large_results;
+mod live_queries;
 mod maintenance;
 mod monitoring;
 mod node;

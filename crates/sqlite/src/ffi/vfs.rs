@@ -79,6 +79,8 @@ pub(super) static REGISTRATION_LOCK: Mutex<()> = Mutex::new(());
 thread_local! {
     /// The timestamp of the entry that this thread is applying, in microseconds since the Unix epoch.
     static CLOCK_US: Cell<Option<i64>> = const { Cell::new(None) };
+    /// Set when SQL on this thread reads the node's wall clock.
+    pub(crate) static HAS_READ_WALL_CLOCK: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Makes a log entry's timestamp the current time for SQL on this thread, until the guard is dropped.
@@ -171,6 +173,8 @@ unsafe fn register_vfs(name: &CStr, dir: &Path, clock: VfsClock, access: VfsAcce
         if clock == VfsClock::Entry {
             copy.xCurrentTime = Some(current_time);
             copy.xCurrentTimeInt64 = Some(current_time_ms);
+        } else {
+            copy.xCurrentTimeInt64 = Some(wall_time_ms);
         }
         ffi::sqlite3_vfs_register(copy, 0) == ffi::SQLITE_OK
     }
@@ -407,6 +411,15 @@ fn record_delete_failure(path: Option<PathBuf>, message: String) {
         message,
         cause: FailureCause::Permanent,
     });
+}
+
+unsafe extern "C" fn wall_time_ms(_: *mut ffi::sqlite3_vfs, out: *mut ffi::sqlite3_int64) -> c_int {
+    HAS_READ_WALL_CLOCK.set(true);
+    // SAFETY: the unix VFS's method is called with the arguments that SQLite would pass.
+    unsafe {
+        let unix_current_time = (*unix_vfs()).xCurrentTimeInt64;
+        unix_current_time.map_or(ffi::SQLITE_ERROR, |current_time| current_time(unix_vfs(), out))
+    }
 }
 
 unsafe extern "C" fn current_time_ms(_: *mut ffi::sqlite3_vfs, out: *mut ffi::sqlite3_int64) -> c_int {

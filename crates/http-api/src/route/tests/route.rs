@@ -253,6 +253,7 @@ const PERMISSIONS: &[(&str, Permission)] = &[
     ("/db/changes", Permission::Query),
     ("/db/subscribe", Permission::Query),
     ("/db/ticket", Permission::Query),
+    ("/db/watch", Permission::Query),
     ("/", Permission::Public),
     ("/console", Permission::Public),
     ("/console", Permission::Public),
