@@ -101,3 +101,19 @@ func ExampleError() {
 		log.Print("this address is already registered")
 	}
 }
+
+func ExampleConnector_Watch() {
+	ctx := context.Background()
+	connector, err := quorlite.NewConnector("http://db1:4001,db2:4001,db3:4001")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer connector.Close()
+
+	for rows, err := range connector.Watch(ctx, "SELECT id FROM account WHERE balance < ?", 10) {
+		if err != nil {
+			log.Fatal(err)
+		}
+		log.Print(rows) // A [][]any, such as [[2] [7]]
+	}
+}

@@ -17,6 +17,11 @@ export interface ClusterOptions {
    */
   consistency?: (typeof CONSISTENCY_LEVELS)[number]
   /**
+   * With `none` or `auto`, the maximum age of the data, in seconds as in the other drivers. If a node's data may be
+   * older, a query fails with "stale read", and `watch()` moves to another node. By default, there is no limit.
+   */
+  freshness?: number
+  /**
    * How interactive `write` transactions begin. With `concurrent`, they conflict instead of waiting for the write lock,
    * so run them in `transaction()`. The default is `write`.
    */
@@ -35,6 +40,18 @@ export interface ClusterConfig {
   fetch: (input: Request | URL | string, init?: RequestInit) => Promise<Response>
 }
 
+/** What `watch()` needs from {@link cluster}. */
+export interface ClusterSettings {
+  urls: readonly string[]
+  send: Fetch
+  /** The URL parameters that select the consistency of reads. */
+  readParameters: string[]
+  retryTimeoutMs: number
+}
+
+/** Keeps the settings out of the configuration, which libraries copy and validate. */
+export const settingsByFetch = new WeakMap<ClusterConfig['fetch'], ClusterSettings>()
+
 /**
  * Returns settings with which `@libsql/client` follows the leader, fails over between the nodes at `urls`, and applies
  * each write once. No other address is contacted, and nothing is sent before the first statement.
@@ -46,13 +63,18 @@ export interface ClusterConfig {
  */
 export function cluster(urls: string | readonly string[], options: ClusterOptions = {}): ClusterConfig {
   checkOptions(options)
-  const { consistency, retryTimeoutMs = 30_000, fetch: send = (url, init) => fetch(url, init) } = options
+  const { consistency, freshness, retryTimeoutMs = 30_000, fetch: send = (url, init) => fetch(url, init) } = options
   const isConcurrent = options.transactionMode === 'concurrent'
   const nodes = new NodeSet(parseNodeUrls(urls), send)
   const readsLocally = consistency === 'none' || consistency === 'auto'
   const localReads = readsLocally && nodes.urls.length > 1 ? new LocalReads(nodes) : undefined
+  const readParameters = consistency ? [`level=${consistency}`] : []
+  // To the server, 0 means that there is no limit.
+  if (freshness !== undefined) {
+    readParameters.push(`freshness=${Math.max(Math.round(freshness * 1000), 1)}ms`, 'freshness_strict')
+  }
 
-  return {
+  const config: ClusterConfig = {
     url: PLACEHOLDER_URL,
     async fetch(input, init) {
       // Some versions of `@libsql/client` use a polyfill, whose requests the global constructor rejects.
@@ -61,7 +83,7 @@ export function cluster(urls: string | readonly string[], options: ClusterOption
         throw new TypeError('use the fetch of cluster() only together with its url')
       }
       let path = request.url.slice(PLACEHOLDER_URL.length)
-      if (consistency) path += `${path.includes('?') ? '&' : '?'}level=${consistency}`
+      if (consistency) path += `${path.includes('?') ? '&' : '?'}${readParameters.join('&')}`
       let body = request.body && (await request.arrayBuffer())
       const pipeline = body && (isConcurrent || localReads) ? Pipeline.parse(body) : undefined
       if (isConcurrent) body = pipeline?.encodeAsConcurrent() ?? body
@@ -71,17 +93,25 @@ export function cluster(urls: string | readonly string[], options: ClusterOption
       return new RetriedRequest(nodes, request, { path, body, key }, retryTimeoutMs, route).send()
     },
   }
+  settingsByFetch.set(config.fetch, { urls: nodes.urls, send, readParameters, retryTimeoutMs })
+  return config
 }
 
 function checkOptions(options: ClusterOptions): void {
-  const { consistency, transactionMode, retryTimeoutMs = 0, fetch: _, ...unknown } = options
+  const { consistency, freshness, transactionMode, retryTimeoutMs = 0, fetch: _, ...unknown } = options
   const [unknownName] = Object.keys(unknown)
   if (unknownName) {
-    const names = 'consistency, transactionMode, retryTimeoutMs and fetch'
+    const names = 'consistency, freshness, transactionMode, retryTimeoutMs and fetch'
     throw new TypeError(`unknown option "${unknownName}"; cluster() accepts ${names}`)
   }
   if (consistency !== undefined && !CONSISTENCY_LEVELS.includes(consistency)) {
     throw new TypeError(`consistency must be one of ${CONSISTENCY_LEVELS.join(', ')}`)
+  }
+  if (freshness !== undefined && !(Number.isFinite(freshness) && freshness >= 0)) {
+    throw new TypeError('freshness must be a number of seconds that is not negative')
+  }
+  if (freshness !== undefined && consistency !== 'none' && consistency !== 'auto') {
+    throw new TypeError("freshness requires the consistency 'none' or 'auto'")
   }
   if (transactionMode !== undefined && !TRANSACTION_MODES.includes(transactionMode)) {
     throw new TypeError(`transactionMode must be one of ${TRANSACTION_MODES.join(', ')}`)

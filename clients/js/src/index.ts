@@ -6,3 +6,5 @@
 export { type ClusterConfig, type ClusterOptions, cluster } from './cluster.js'
 export { errorCode } from './errors.js'
 export { transaction } from './transaction.js'
+export type { Statement, Value } from './values.js'
+export { watch } from './watch.js'

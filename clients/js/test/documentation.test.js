@@ -39,7 +39,7 @@ test('the examples pass tsc --strict, and run while the first node is down', asy
   for (const name of names) await import(join(directory, name.replace(/ts$/, 'js')))
   assert.deepEqual(
     log.mock.calls.map((call) => call.arguments[0]),
-    [100, 130],
+    [100, [{ id: 2 }], 130],
   )
 })
 
@@ -59,7 +59,7 @@ test('the package loads in CommonJS', () => {
   const program = "Object.keys({ ...require('quorlite'), ...require('quorlite/prisma') }).sort().join()"
   const options = { cwd: import.meta.dirname, encoding: 'utf8' }
   const names = execFileSync(process.execPath, ['--no-require-module', '--print', program], options)
-  assert.equal(names, 'PrismaQuorlite,cluster,errorCode,transaction\n')
+  assert.equal(names, 'PrismaQuorlite,cluster,errorCode,transaction,watch\n')
 })
 
 test('the package passes publint and attw', () => {

@@ -1,27 +1,27 @@
 // Starts a node for a test. The server is the program in QUORLITED, or else quorlited in PATH.
 
 import { spawn } from 'node:child_process'
-import { createHash } from 'node:crypto'
+import { createHash, randomInt } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { pipeline } from 'node:stream'
 import { text } from 'node:stream/consumers'
+import { setTimeout } from 'node:timers/promises'
 import { createClient } from '@libsql/client'
 import { cluster } from 'quorlite'
 
 /** Has only the permissions `query` and `execute`. */
 export const authToken = '5f1c0de5'
 
-/** Starts a node with an empty database for the duration of the test `t`, and returns its URL. */
-export async function startNode(t) {
+/** Runs a server for the duration of the test `t`. `listFlags` receives a temporary directory. */
+async function launch(t, listFlags) {
   const directory = mkdtempSync(join(tmpdir(), 'quorlite-js-'))
-  const users = join(directory, 'users.json')
-  const hash = createHash('sha256').update(authToken).digest('hex')
-  writeFileSync(users, JSON.stringify([{ username: 'app', token_hash: hash, perms: ['query', 'execute'] }]))
   const env = { ...process.env, TMPDIR: directory }
-  const server = spawn(process.env.QUORLITED ?? 'quorlited', ['-ephemeral', '-auth', users], { env })
+  const server = spawn(process.env.QUORLITED ?? 'quorlited', listFlags(directory), { env })
   await once(server, 'spawn').catch((cause) => {
     throw new Error('could not start a node; add quorlited to PATH, or set QUORLITED to its path', { cause })
   })
@@ -34,8 +34,60 @@ export async function startNode(t) {
     await log
     rmSync(directory, { recursive: true })
   })
+  return { server, log }
+}
+
+/** Starts a node with an empty database, and returns its URL. */
+export async function startNode(t) {
+  const { server, log } = await launch(t, (directory) => {
+    const users = join(directory, 'users.json')
+    const hash = createHash('sha256').update(authToken).digest('hex')
+    writeFileSync(users, JSON.stringify([{ username: 'app', token_hash: hash, perms: ['query', 'execute'] }]))
+    return ['-ephemeral', '-auth', users]
+  })
   for await (const url of createInterface(server.stdout)) return url
   throw new Error(`the node did not start: ${await log}`)
+}
+
+/** Listens on a random loopback address, where no other test takes the port, and returns HOST:PORT. */
+async function listen(server) {
+  await once(server.listen(0, `127.${randomInt(1, 250)}.${randomInt(250)}.${randomInt(1, 250)}`), 'listening')
+  return `${server.address().address}:${server.address().port}`
+}
+
+async function findFreeAddress() {
+  await using server = createServer()
+  return await listen(server)
+}
+
+async function startMember(t, ...flags) {
+  const address = await findFreeAddress()
+  const { server, log } = await launch(t, (directory) => [`-http-addr=${address}`, ...flags, join(directory, 'data')])
+  const url = `http://${address}`
+  while (!(await fetch(`${url}/readyz`).catch(() => undefined))?.ok) {
+    if (server.exitCode !== null) throw new Error(`the node did not start: ${await log}`)
+    await setTimeout(20)
+  }
+  return { url, server }
+}
+
+/** Starts a voter and a read replica. After `cutOff()`, the voter can no longer reach the replica. */
+export async function startWithReplica(t) {
+  const [voterAddress, replicaAddress] = [await findFreeAddress(), await findFreeAddress()]
+  const [host, port] = replicaAddress.split(':')
+  const sockets = []
+  const relay = createServer((socket) => {
+    sockets.push(socket)
+    pipeline(socket, connect(port, host), socket, () => {})
+  })
+  const cutOff = () => {
+    relay.close()
+    for (const socket of sockets) socket.destroy()
+  }
+  t.after(cutOff)
+  const voter = await startMember(t, `-raft-addr=${voterAddress}`)
+  const flags = [`-raft-addr=${replicaAddress}`, `-raft-adv-addr=${await listen(relay)}`, `-join=${voterAddress}`]
+  return { voter, replica: await startMember(t, ...flags, '-raft-non-voter'), cutOff }
 }
 
 /** Starts a node with the tables of schema.sql. */

@@ -141,7 +141,7 @@ func (c *Cursor) readRow(dest []driver.Value) error {
 		}
 		switch {
 		case e.row != nil:
-			return decodeRow(e.row, dest)
+			return DecodeRow(e.row, dest)
 		case e.Type == "step_end":
 			c.isComplete = true
 			// Reading to the end only allows the HTTP connection to be reused.

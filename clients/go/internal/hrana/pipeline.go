@@ -106,7 +106,7 @@ func (r *Result) Next(dest []driver.Value) error {
 	}
 	row := r.Rows[0]
 	r.Rows = r.Rows[1:]
-	return decodeRow(row, dest)
+	return DecodeRow(row, dest)
 }
 
 // Close discards the remaining rows.

@@ -16,7 +16,7 @@ import (
 	"strconv"
 )
 
-// The paths of the endpoints. The parameter selects the encoding of rows that [decodeRow] reads.
+// The paths of the endpoints. The parameter selects the encoding of rows that [DecodeRow] reads.
 const (
 	PipelinePath = "/v3/pipeline?plain_rows"
 	CursorPath   = "/v3/cursor?plain_rows"

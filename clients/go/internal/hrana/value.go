@@ -29,12 +29,12 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Message }
 
-// decodeRow stores nil, an int64, a float64, a string or a []byte in each element of dest.
+// DecodeRow stores nil, an int64, a float64, a string or a []byte in each element of dest.
 //
 // A row is a plain JSON array, with objects only for the values that JSON cannot represent exactly:
 //
 //	[null, 1, 1.0, "text", {"blob":"AAE="}, {"text":"/w=="}, {"real":"-Infinity"}]
-func decodeRow(row []byte, dest []driver.Value) error {
+func DecodeRow(row []byte, dest []driver.Value) error {
 	cells := make([]cell, 0, len(dest))
 	if err := json.Unmarshal(row, &cells); err != nil {
 		return fmt.Errorf("could not decode a row: %w", err)

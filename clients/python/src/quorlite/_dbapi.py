@@ -1,9 +1,10 @@
 """The blocking API, which follows PEP 249 and the `sqlite3` module."""
 
+import contextlib
 import math
 import sqlite3
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Generator, Iterable
 from typing import Any, Self, Unpack, overload
 
 from quorlite import _blocking
@@ -13,6 +14,7 @@ from quorlite._retry import ATTEMPTS_DEFAULT, retry
 from quorlite._session import Session
 from quorlite._settings import Options, choose_url, parse_settings
 from quorlite._values import Parameters
+from quorlite._watch import Watcher
 
 
 def connect(database: str | None = None, *, url: str | None = None, **options: Unpack[Options]) -> Connection:
@@ -85,6 +87,18 @@ class Connection(BaseConnection):
     def executescript(self, script: str, /) -> Cursor:
         """Calls `Cursor.executescript` on a new cursor."""
         return self.cursor().executescript(script)
+
+    def watch(self, sql: str, parameters: Parameters = (), /) -> Generator[list[Any]]:
+        """Yields all rows of a query, and then all rows again whenever they change. Sees only committed data.
+
+        After a node failure, continues on another node, and never yields an older result. Raises `UnavailableError`
+        after the retry timeout, and `OperationalError` if the query is rejected.
+        """
+        cursor = self.cursor()
+        with contextlib.closing(Watcher(self._session, sql, parameters)) as watcher:
+            while True:
+                cursor._load_result(_blocking.run(watcher.receive_result()))
+                yield cursor.fetchall()
 
     def commit(self) -> None:
         """Commits the open transaction, if there is one.

@@ -123,7 +123,7 @@ class PipelineResponse:
 
 def parse_pipeline(body: bytes | bytearray) -> PipelineResponse:
     """Parses a response from `PIPELINE_PATH`. Raises `ValueError` or `LookupError` if it is malformed."""
-    message = _decode_with_rows(body.decode())
+    message = decode_with_rows(body.decode())
     batch, state = message["results"]
     response = PipelineResponse(message["baton"], state.get("response", {}).get("is_autocommit"), [])
     if batch["type"] == "error":
@@ -165,7 +165,7 @@ class CursorParser:
         del body[:end]
         if rows := [line for line in lines if line[0] == _ROW_START]:
             text = (b"[%s]" % b",".join(rows)).decode()
-            result.rows.extend(_decode_with_rows(text))
+            result.rows.extend(decode_with_rows(text))
             result.may_have_invalid_text |= '{"text":' in text
         # The first line contains the baton, which differs in a replay.
         for line in lines if self._fingerprint else [line for line in lines if line[0] != _ROW_START]:
@@ -226,5 +226,5 @@ def _parse_object(fields: dict[str, Any]) -> Any:
 _decode_json_with_objects = json.JSONDecoder(object_hook=_parse_object).raw_decode
 
 
-def _decode_with_rows(text: str) -> Any:
+def decode_with_rows(text: str) -> Any:
     return (_decode_json_with_objects if _VALUE_OBJECT.search(text) else _decode_json)(text)[0]

@@ -197,6 +197,10 @@ class Response:
             self.close()
             raise
 
+    def receive_within(self, timeout_s: float) -> Operation[None]:
+        """Waits for more of a body that has heartbeats, and therefore needs no health checks."""
+        return self._receive_more(timeout_s)
+
     def close(self) -> None:
         """Discards the rest of the response."""
         if not self._message.is_complete:
@@ -212,11 +216,13 @@ class Response:
             return
         self._is_request_sent = True
 
-    def _receive_more(self) -> Operation[None]:
+    def _receive_more(self, timeout_s: float | None = None) -> Operation[None]:
         connection, message = self._connection, self._message
-        effect = Receive(connection.channel, _POLL_S)
+        effect = Receive(connection.channel, timeout_s or _POLL_S)
         try:
             data = yield effect
+            if data is None and timeout_s:
+                raise UnresponsiveError(self.node, f"the node sent nothing for {timeout_s:g} s")
             connection.parser.feed((yield from self._wait(effect)) if data is None else data)
         except (ChannelError, ParseError) as error:
             raise ConnectionLostError(connection.node, error) from error

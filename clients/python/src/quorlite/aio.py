@@ -15,10 +15,11 @@ Any call can be canceled, and the connection stays usable:
 """
 
 import asyncio
+import contextlib
 import functools
 import math
 from collections import deque
-from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Generator, Iterable
 from sqlite3 import (
     DatabaseError,
     Error,
@@ -42,6 +43,7 @@ from quorlite._session import Session
 from quorlite._settings import Options, choose_url, parse_settings
 from quorlite._values import Column, Parameters
 from quorlite._version import paramstyle, sqlite_version, sqlite_version_info
+from quorlite._watch import Watcher
 
 __all__ = [
     "Connection",
@@ -177,6 +179,14 @@ class Connection(BaseConnection, _AwaitsToSelf):
             # A query could begin a transaction, or see the insert of another task.
             cursor._load_result(Result((Column("last_insert_rowid()", ""),), deque([[cursor.lastrowid]])))
             return await cursor.fetchone()
+
+    async def watch(self, sql: str, parameters: Parameters = ()) -> AsyncGenerator[list[Any]]:
+        """Like `quorlite.Connection.watch`. Iterate over it with `async for`."""
+        cursor = self.cursor()
+        with contextlib.closing(Watcher(self._session, sql, parameters)) as watcher:
+            while True:
+                cursor._load_result(await _asyncio.run(watcher.receive_result()))
+                yield await cursor.fetchall()
 
     @property
     def total_changes(self) -> int:
