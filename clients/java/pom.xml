@@ -191,6 +191,36 @@
           </execution>
         </executions>
       </plugin>
+      <!-- `mvn pmd:check` lints all Java in the repository, except for the files that are older than this check. -->
+      <plugin>
+        <artifactId>maven-pmd-plugin</artifactId>
+        <version>3.28.0</version>
+        <configuration>
+          <compileSourceRoots>
+            <root>${basedir}/src</root>
+            <root>${basedir}/../../examples/java/src</root>
+            <root>${basedir}/../../tests/cluster</root>
+            <root>${basedir}/../../tests/ecosystem/clients/libsql-java</root>
+          </compileSourceRoots>
+          <excludes>
+            <exclude>**/ColumnTypeTest.java</exclude>
+            <exclude>**/Counter.java</exclude>
+            <exclude>**/Cursor.java</exclude>
+            <exclude>**/DifferentialTest.java</exclude>
+            <exclude>**/Discovery.java</exclude>
+            <exclude>**/FailoverTest.java</exclude>
+            <exclude>**/HttpConnection.java</exclude>
+            <exclude>**/SecurityTest.java</exclude>
+            <exclude>**/Sql.java</exclude>
+            <exclude>**/StatementTest.java</exclude>
+            <exclude>**/StreamingTest.java</exclude>
+            <exclude>**/TableCatalog.java</exclude>
+            <exclude>**/TransactionTest.java</exclude>
+            <exclude>**/ValueTest.java</exclude>
+          </excludes>
+          <printFailingErrors>true</printFailingErrors>
+        </configuration>
+      </plugin>
       <!-- `mvn spotless:apply` formats the driver and its tests. -->
       <plugin>
         <groupId>com.diffplug.spotless</groupId>

@@ -166,7 +166,10 @@ def test_mirror_shows_only_whole_writes_through_failovers(make_cluster, node, qu
     for _ in range(scale(4, short=1)):
         for _ in range(10):
             with contextlib.suppress(OSError, http.client.HTTPException):
-                transfer = ["UPDATE account SET value = value + 1", "UPDATE account SET value = value - 2000 WHERE id = 1"]
+                transfer = [
+                    "UPDATE account SET value = value + 1",
+                    "UPDATE account SET value = value - 2000 WHERE id = 1",
+                ]
                 central.leader(TIMEOUT_S).request("POST", "/db/execute", transfer)
             has_caught_up()
         leader = central.leader(TIMEOUT_S)
