@@ -216,6 +216,10 @@ paths:
           in: query
           description: Set to false to omit column values.
           schema: { type: boolean }
+        - name: exact
+          in: query
+          description: Send unambiguous values, a reset instead of each schema change of a table, and a heartbeat after the backlog.
+          schema: { type: boolean }
         - $ref: "#/components/parameters/blob_array"
         - $ref: "#/components/parameters/stored_values"
         - name: Last-Event-ID
