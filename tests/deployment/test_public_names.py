@@ -28,6 +28,7 @@ def clone(tmp_path):
     """A copy of the working tree, whose files are all staged. For speed, it omits the Rust code without placeholders."""
     omitted = [":!crates", ":!fuzz", ":!tests/fixtures", ":!tests/tools"]
     names = output("git", "ls-files", "--cached", "--others", "--exclude-standard", *omitted).splitlines()
+    names += output("git", "ls-files", "crates/http-api/console/*/index.html").splitlines()
     for name in {*names, *output("git", "grep", "-IlP", PLACEHOLDERS).splitlines()}:
         if (ROOT / name).exists():
             (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
@@ -64,6 +65,7 @@ def test_no_old_name_remains(clone):
     assert json.loads((clone / "clients/js/package.json").read_text())["repository"] == f"git+{ADDRESS}.git"
     project = tomllib.loads((clone / "clients/python/pyproject.toml").read_text())["project"]
     assert project["urls"] == {"Repository": ADDRESS}
+    assert f'content="{ADDRESS}"' in (clone / "crates/http-api/console/dist/index.html").read_text()
     assert "http://quorlite:4001" in (clone / "docs/operations/kubernetes.md").read_text()
 
     # The result depends only on the last address.
