@@ -13,7 +13,7 @@ use crate::arguments::{
 #[derive(clap::Args)]
 #[command(
     after_help = "The credentials come from QUORLITE_SOURCE_TOKEN, or from QUORLITE_SOURCE_USER and QUORLITE_SOURCE_PASSWORD, and
-likewise for the target. To copy the tables again, delete their rows from the target's table quorlite_sync."
+likewise for the target. With --once, the exit status is 3 if a copy has kept rows that may differ from the source's."
 )]
 pub struct SyncArguments {
     /// The URL of the cluster to read; separate several nodes with commas.
@@ -32,6 +32,12 @@ pub struct SyncArguments {
     /// Store the source's name in this column, which is part of the target's primary key.
     #[arg(long, value_name = "COLUMN", requires = "source_name", value_parser = NonEmptyStringValueParser::new())]
     pub(super) source_column: Option<String>,
+    /// Begin with a copy, even if the target has a position.
+    #[arg(long)]
+    pub(super) copy: bool,
+    /// Let a copy change and delete the target's rows, even if someone else may have written them.
+    #[arg(long, conflicts_with = "no_deletes")]
+    pub(super) overwrite: bool,
     /// Exit when the target has caught up, instead of following the source.
     #[arg(long)]
     pub(super) once: bool,

@@ -18,22 +18,36 @@ use crate::sync::tables::Selection;
 use crate::sync::target::TargetWriter;
 use crate::syntax::{quote_identifier, quote_literal};
 
-/// Copies the tables, and advances the target's position to the snapshot.
-pub fn copy_tables(source: &Cluster, selection: &Selection, target: &mut TargetWriter<'_>) -> Result<()> {
+/// Copies the tables, and advances the target's position to the snapshot. Returns whether the target has kept rows that
+/// may differ from the source's.
+pub fn copy_tables(
+    source: &Cluster,
+    selection: &Selection,
+    target: &mut TargetWriter<'_>,
+    overwrites: bool,
+) -> Result<bool> {
     let names = Vec::from_iter(selection.tables.iter().map(|table| quote_identifier(&table.name)));
     let queries = Vec::from_iter(names.iter().map(|name| format!("SELECT * FROM {name}")));
     let (mut snapshot, index) = StatusLine::show_during("reading the source", || source.download(&queries))?;
-    let position = Feed::open(source, selection, Some(&index.to_string()))?.start;
-    // Opening the feed also shows that the source has not been replaced in the meantime.
-    let end = if selection.keeps_deleted_rows { index } else { 0 };
-    follow(source, selection, target, Stage::BeforeCopy, Some(end))?;
-    // The rows of the snapshot must not share a request with a position from the feed.
-    target.send_complete_writes()?;
+    let position = Feed::open(source, &selection.format_filter(), Some(&index.to_string()))?.start;
+    // This fails if the source has been replaced in the meantime.
+    Feed::open(source, &selection.format_filter(), Some(&target.position().id))?;
 
-    let mut actions = vec![Action::InsertIfMissing; names.len()];
-    if !selection.keeps_deleted_rows {
-        delete_stale_rows(selection, target, &mut snapshot, &mut actions)?;
+    let mut is_own = vec![false; names.len()];
+    for (table_index, is_own) in is_own.iter_mut().enumerate() {
+        if !selection.keeps_deleted_rows {
+            *is_own = claim_table(selection, target, table_index, overwrites)?;
+        } else if target.has_history(table_index) {
+            follow(
+                source,
+                selection,
+                target,
+                Stage::BeforeCopy { table_index },
+                Some(index),
+            )?;
+        }
     }
+    let stored_keys = delete_stale_rows(selection, target, &mut snapshot, &is_own)?;
     let mut status = StatusLine::new();
     let mut row_counts = vec![0; names.len()];
     for_each_row(&mut snapshot, selection, &mut |index, row| {
@@ -41,10 +55,15 @@ pub fn copy_tables(source: &Cluster, selection: &Selection, target: &mut TargetW
         if row_counts[index] % 10_000 == 0 {
             status.show(&format!("copied {} rows of {}", row_counts[index], names[index]));
         }
-        target.push(index, actions[index], row, &[])
+        let action = match stored_keys.binary_search(&row.hash_key(index)) {
+            _ if !is_own[index] => Action::InsertIfMissing,
+            Ok(_) => Action::Upsert,
+            Err(_) => Action::Insert,
+        };
+        target.push(index, action, row, &[])
     })?;
     for (index, count) in row_counts.iter().enumerate() {
-        target.table(index).row_count = Some(*count);
+        target.table(index).row_count = *count;
     }
     target.finish_copy(position)?;
     for ((name, count), kept_count) in names.iter().zip(row_counts).zip(&target.kept_counts) {
@@ -56,61 +75,91 @@ pub fn copy_tables(source: &Cluster, selection: &Selection, target: &mut TargetW
             ),
         });
     }
-    Ok(())
+    let is_shared = !selection.keeps_deleted_rows && is_own.contains(&false);
+    Ok(is_shared || target.kept_counts.iter().any(|count| *count > 0))
 }
 
-/// Deletes the rows that the sync has stored and that are not in `snapshot`. Sets the action of a table to
-/// [`Action::Upsert`] if all of its rows are known to be from this source.
-fn delete_stale_rows(
-    selection: &Selection,
-    target: &mut TargetWriter<'_>,
-    snapshot: &mut File,
-    actions: &mut [Action],
-) -> Result<()> {
+/// Returns whether a table that mirrors the source has fewer rows than the sync has stored, e.g. after its restore.
+pub fn has_lost_rows(selection: &Selection, target: &mut TargetWriter<'_>) -> Result<bool> {
+    for index in (0..selection.tables.len()).filter(|_| !selection.keeps_deleted_rows) {
+        if count_rows(selection, target, index)? < target.table(index).row_count {
+            print_notice(&format!(
+                "the target's table {} has lost rows",
+                selection.tables[index].name
+            ));
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Returns the clauses that select this source's rows in the target.
+fn format_rows(selection: &Selection, index: usize) -> String {
     let filter = match &selection.source_column {
         Some((column, name)) => format!("{} = {}", quote_identifier(column), quote_literal(name)),
         None => "1".to_owned(),
     };
-    let mut queries = Vec::new();
-    let mut has_rows = false;
-    for (index, table) in selection.tables.iter().enumerate() {
-        let rows = format!("FROM {} WHERE {filter}", quote_identifier(&table.name));
-        let count = target.cluster.require_rows(&format!("SELECT count(*) {rows}"))?[0][0].as_i64();
-        let stored_count = &mut target.table(index).row_count;
-        let is_own =
-            selection.source_column.is_some() || count == Some(0) || stored_count.is_none() || *stored_count == count;
-        if is_own {
-            *stored_count = None;
-            actions[index] = Action::Upsert;
-            has_rows |= count != Some(0);
-        } else {
-            print_notice(&format!(
-                "the target's table {} has rows that this source may not have written, so the copy changes and deletes \
-                 none; rows that the source has deleted may remain",
-                table.name
-            ));
-        }
-        let key = join_names(table.key.iter().map(String::as_str));
-        queries.push(format!("SELECT {key} {rows} AND {is_own}"));
+    format!(
+        "FROM {} WHERE {filter}",
+        quote_identifier(&selection.tables[index].name)
+    )
+}
+
+fn count_rows(selection: &Selection, target: &TargetWriter<'_>, index: usize) -> Result<i64> {
+    let rows = target
+        .cluster
+        .require_rows(&format!("SELECT count(*) {}", format_rows(selection, index)))?;
+    Ok(rows[0][0].as_i64().unwrap_or(0))
+}
+
+/// Returns whether the copy may change and delete all of [`format_rows`].
+fn claim_table(selection: &Selection, target: &mut TargetWriter<'_>, index: usize, overwrites: bool) -> Result<bool> {
+    let count = count_rows(selection, target, index)?;
+    let stored_count = &mut target.table(index).row_count;
+    let is_own = overwrites || selection.source_column.is_some() || count == 0 || count == *stored_count;
+    if is_own {
+        *stored_count = count;
+    } else {
+        print_notice(&format!(
+            "someone else has written the target's table {}, so the copy changes and deletes no rows; rows that the source \
+             has deleted may remain; to make the table identical, run once with --copy --overwrite",
+            selection.tables[index].name
+        ));
     }
-    if !has_rows {
-        return Ok(());
+    Ok(is_own)
+}
+
+/// Deletes the rows of the claimed tables that are not in `snapshot`. Returns the sorted hashes of the other rows' keys.
+fn delete_stale_rows(
+    selection: &Selection,
+    target: &mut TargetWriter<'_>,
+    snapshot: &mut File,
+    is_own: &[bool],
+) -> Result<Vec<u64>> {
+    let (mut keys, mut stored_keys) = (Vec::new(), Vec::new());
+    if !(0..is_own.len()).any(|index| is_own[index] && target.table(index).row_count > 0) {
+        return Ok(stored_keys);
     }
-    let mut keys = Vec::new();
     for_each_row(snapshot, selection, &mut |index, row| {
         keys.push(row.hash_key(index));
         Ok(())
     })?;
     keys.sort_unstable();
+    let queries = Vec::from_iter(selection.tables.iter().enumerate().map(|(index, table)| {
+        let key = join_names(table.key.iter().map(String::as_str));
+        format!("SELECT {key} {} AND {}", format_rows(selection, index), is_own[index])
+    }));
     let (mut stored, _) = target.cluster.download(&queries)?;
-    for_each_row(
-        &mut stored,
-        selection,
-        &mut |index, row| match keys.binary_search(&row.hash_key(index)) {
-            Ok(_) => Ok(()),
-            Err(_) => target.push(index, Action::Delete, row, &row.key),
-        },
-    )
+    for_each_row(&mut stored, selection, &mut |index, row| {
+        let key = row.hash_key(index);
+        if keys.binary_search(&key).is_err() {
+            return target.push(index, Action::Delete, row, &row.key);
+        }
+        stored_keys.push(key);
+        Ok(())
+    })?;
+    stored_keys.sort_unstable();
+    Ok(stored_keys)
 }
 
 type RowVisitor<'v> = dyn FnMut(usize, &Row<'_>) -> Result<()> + 'v;

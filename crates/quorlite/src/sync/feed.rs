@@ -10,7 +10,6 @@ use serde_json::value::RawValue;
 
 use crate::client::{ClientError, OutgoingRequest, StatusCode, StreamedResponse};
 use crate::sync::cluster::{Cluster, Retryable};
-use crate::sync::tables::Selection;
 
 /// A node sends a heartbeat every 15 seconds.
 const SILENCE_MAX: Duration = Duration::from_secs(45);
@@ -77,20 +76,17 @@ pub struct Feed<'c> {
 }
 
 impl<'c> Feed<'c> {
-    /// Opens the feed after `from`, which is an ID or a log index, or else at its end.
-    pub fn open(source: &'c Cluster, selection: &Selection, from: Option<&str>) -> Result<Self> {
-        let opened = Self::resume(source, selection, from)?;
+    /// Opens the feed after `from`, which is an ID or a log index, or else at its end. `tables` is empty for all.
+    pub fn open(source: &'c Cluster, tables: &str, from: Option<&str>) -> Result<Self> {
+        let opened = Self::resume(source, tables, from)?;
         opened.ok_or_else(|| Retryable::Outdated("the source has been restored or replaced".to_owned()).into())
     }
 
     /// Like [`Self::open`], but returns `None` if `from` does not belong to the source's history.
-    pub fn resume(source: &'c Cluster, selection: &Selection, from: Option<&str>) -> Result<Option<Self>> {
+    pub fn resume(source: &'c Cluster, tables: &str, from: Option<&str>) -> Result<Option<Self>> {
         let mut path = form_urlencoded::Serializer::new(String::new());
         path.extend_pairs(from.map(|from| ("from", from)));
-        if selection.ignored.is_none() {
-            let names = Vec::from_iter(selection.tables.iter().map(|table| table.name.as_str()));
-            path.append_pair("tables", &names.join(","));
-        }
+        path.append_pair("tables", tables);
         let path = format!("db/changes?exact&stored_values&{}", path.finish());
         let response = match source.fetch(&OutgoingRequest::get(&path)) {
             Err(error)

@@ -17,9 +17,9 @@ use crate::sync::target::TargetWriter;
 pub enum Stage {
     /// All earlier changes.
     Current,
-    /// Any of the rows. A copy follows, so only the changes matter that the copy would lose: deleted rows, and updates
-    /// of the rows that it keeps.
-    BeforeCopy,
+    /// Any of the rows. A copy follows, so only the changes of one table matter that the copy would lose: deleted rows,
+    /// and updates of the rows that it keeps. The target's position does not advance.
+    BeforeCopy { table_index: usize },
 }
 
 /// Applies the changes after the target's position, up to the log index `end`. Some may remain unsent.
@@ -30,11 +30,23 @@ pub fn follow(
     stage: Stage,
     end: Option<u64>,
 ) -> Result<()> {
-    let mut feed = Feed::open(source, selection, Some(&target.position().id))?;
-    let mut write = SourceWrite::new(selection, stage);
+    let tables = match stage {
+        Stage::Current => selection.format_filter(),
+        // A gap in one table's changes would hide those of the others.
+        Stage::BeforeCopy { table_index } => selection.tables[table_index].name.clone(),
+    };
+    let mut feed = Feed::open(source, &tables, Some(&target.position().id))?;
+    let mut reached = target.position().index;
+    let mut translator = Translator {
+        selection,
+        stage,
+        change_counts: vec![0; selection.tables.len()],
+        deleted_keys: HashSet::new(),
+        inserted_keys: Some(HashSet::new()),
+    };
     let mut status = StatusLine::new();
     let (mut shown_count, mut committed_at) = (target.sent_count, Duration::ZERO);
-    while end.is_none_or(|end| target.position().index < end) {
+    while end.is_none_or(|end| reached < end) {
         if target.time_until_due() == Some(Duration::ZERO) {
             target.send_complete_writes()?;
         }
@@ -60,6 +72,7 @@ pub fn follow(
                 target.request_copy()?;
                 return Err(Retryable::Outdated(format!("{reason}, so the tables must be copied")).into());
             } else if message.gap.is_some() {
+                translator.inserted_keys = None;
                 print_notice(&format!(
                     "{reason}; rows that were inserted and deleted in that time are missing"
                 ));
@@ -69,13 +82,17 @@ pub fn follow(
             break;
         }
         committed_at = message.commit_timestamp.map_or(committed_at, Duration::from_millis);
-        for event in &message.events {
-            write.apply(target, event)?;
+        for (at, event) in message.events.iter().enumerate() {
+            translator.apply(target, event, message.events.get(at + 1))?;
         }
         // A heartbeat between the parts of a write repeats the previous position.
-        if let Some(position) = position.filter(|position| position.index > target.position().index) {
-            target.complete_write(position);
-            write = SourceWrite::new(selection, stage);
+        if let Some(position) = position.filter(|position| position.index > reached) {
+            reached = position.index;
+            translator.change_counts.fill(0);
+            translator.deleted_keys = HashSet::new();
+            if stage == Stage::Current {
+                target.complete_write(position);
+            }
         }
     }
     Ok(())
@@ -89,7 +106,14 @@ fn find_discontinuity(selection: &Selection, message: &Message<'_>) -> Option<St
             gap.from, gap.to
         ));
     }
-    if message.reset.is_some() {
+    let has_old_columns = |event: &Event<'_>| {
+        let table = selection.find_table(&event.table).map(|index| &selection.tables[index]);
+        let row = event.after.as_ref().or(event.before.as_ref());
+        table
+            .zip(row)
+            .is_some_and(|(table, row)| row.keys().any(|column| table.is_outdated(column)))
+    };
+    if message.reset.is_some() || message.events.iter().any(has_old_columns) {
         return Some("a table of the source was altered or replaced".to_owned());
     }
     let ignored = selection.ignored.as_ref()?;
@@ -98,27 +122,21 @@ fn find_discontinuity(selection: &Selection, message: &Message<'_>) -> Option<St
     Some(format!("the source has the new table {}", event.table))
 }
 
-/// The part of one of the source's writes that has been read.
-struct SourceWrite<'s> {
+/// Decides what each change of the source means for the target.
+struct Translator<'s> {
     selection: &'s Selection,
     stage: Stage,
-    /// The number of changes to each table.
+    /// The number of changes to each table in the current write.
     change_counts: Vec<u64>,
-    /// The rows that the target keeps although the write has deleted them.
+    /// The rows that the target keeps although the current write has deleted them.
     deleted_keys: HashSet<u64>,
+    /// Before a copy, the rows that were inserted after the target's position, or `None` after a gap. A row of the target
+    /// with such a key is an earlier one, and must not be overwritten.
+    inserted_keys: Option<HashSet<u64>>,
 }
 
-impl<'s> SourceWrite<'s> {
-    fn new(selection: &'s Selection, stage: Stage) -> Self {
-        Self {
-            selection,
-            stage,
-            change_counts: vec![0; selection.tables.len()],
-            deleted_keys: HashSet::new(),
-        }
-    }
-
-    fn apply(&mut self, target: &mut TargetWriter<'_>, event: &Event<'_>) -> Result<()> {
+impl Translator<'_> {
+    fn apply(&mut self, target: &mut TargetWriter<'_>, event: &Event<'_>, next: Option<&Event<'_>>) -> Result<()> {
         let Some(index) = self.selection.find_table(&event.table) else {
             return Ok(());
         };
@@ -133,29 +151,40 @@ impl<'s> SourceWrite<'s> {
             .as_ref()
             .map(|values| Row::from_feed(table, values))
             .transpose()?;
-        let is_current = self.stage == Stage::Current;
-        let action = match (&before, &after) {
-            (Some(before), Some(after)) if before.key == after.key => Some(Action::Upsert),
-            (Some(_), Some(_)) => is_current.then_some(Action::Move),
-            (None, Some(after)) if self.deleted_keys.remove(&after.hash_key(index)) => Some(Action::Upsert),
-            (None, Some(_)) => is_current.then_some(Action::Insert),
-            (Some(before), None) if self.selection.keeps_deleted_rows => {
-                self.deleted_keys.insert(before.hash_key(index));
-                (!is_current).then_some(Action::InsertIfMissing)
-            }
-            (_, None) => Some(Action::Delete),
-        };
-        self.change_counts[index] += 1;
-        let is_applied = is_current && self.change_counts[index] <= target.table(index).applied_changes;
-        let (Some(action), Some(row), false) = (action, after.as_ref().or(before.as_ref()), is_applied) else {
+        let Some(row) = after.as_ref().or(before.as_ref()) else {
             return Ok(());
         };
+        let key = row.hash_key(index);
+        // REPLACE is reported as a delete and an insert. A delete would run the target's foreign key actions.
+        let inserted = next.filter(|next| after.is_none() && next.before.is_none() && next.table == event.table);
+        let inserted = inserted
+            .and_then(|next| next.after.as_ref())
+            .map(|values| Row::from_feed(table, values));
+        let is_replaced = inserted.transpose()?.is_some_and(|inserted| inserted.key == row.key);
+        let action = match (&before, &after) {
+            (Some(before), Some(after)) if before.key != after.key => Some(Action::Move),
+            (Some(_), Some(_)) => Some(Action::Upsert),
+            (None, _) if self.deleted_keys.remove(&key) => Some(Action::Upsert),
+            (None, _) => Some(Action::Insert),
+            (Some(_), None) if is_replaced || self.selection.keeps_deleted_rows => {
+                self.deleted_keys.insert(key);
+                (!is_replaced && self.stage != Stage::Current).then_some(Action::InsertIfMissing)
+            }
+            (Some(_), None) => Some(Action::Delete),
+        };
+        self.change_counts[index] += 1;
+        let action = action.filter(|action| match (self.stage, action, &mut self.inserted_keys) {
+            (Stage::Current, ..) => self.change_counts[index] > target.table(index).applied_changes,
+            (_, Action::Insert | Action::Move, Some(keys)) => {
+                keys.insert(key);
+                false
+            }
+            (_, Action::Upsert, Some(keys)) => !keys.contains(&key),
+            (_, action, _) => *action == Action::InsertIfMissing,
+        });
+        let Some(action) = action else { return Ok(()) };
         target.push(index, action, row, &before.as_ref().unwrap_or(row).key)?;
-        let progress = target.table(index);
-        progress.applied_changes = self.change_counts[index];
-        if let Some(count) = &mut progress.row_count {
-            *count += i64::from(action == Action::Insert) - i64::from(action == Action::Delete);
-        }
+        target.table(index).applied_changes = self.change_counts[index];
         Ok(())
     }
 }

@@ -83,7 +83,16 @@ impl<'r> Row<'r> {
 
     pub fn from_feed(table: &Table, values: &'r BTreeMap<String, &RawValue>) -> Result<Self> {
         let parse = |(column, value): (&'r String, &&RawValue)| Ok((column.as_str(), Operand::from_feed(value)?));
-        let values: serde_json::Result<Vec<_>> = values.iter().map(parse).collect();
+        if let Some(column) = values.keys().find(|column| table.is_outdated(column))
+            && !table.is_covered_by(&Vec::from_iter(values.keys().map(String::as_str)))
+        {
+            bail!(
+                "an earlier change of {} has the column {column}, which may have been renamed; add it to the target's table",
+                table.name
+            );
+        }
+        let kept = values.iter().filter(|(column, _)| !table.is_outdated(column));
+        let values: serde_json::Result<Vec<_>> = kept.map(parse).collect();
         Self::new(table, values?.into_iter())
     }
 
@@ -213,8 +222,8 @@ impl<'s> ChangeBuilder<'s> {
         let all = join_names(source_column.chain(columns()));
         let insert = format!("INSERT INTO {name}({all}) VALUES");
         let (head, tail) = match action {
-            Action::Insert => (insert, String::new()),
-            Action::InsertIfMissing => (insert, format!(" ON CONFLICT({key}) DO NOTHING")),
+            // A plain INSERT would follow the table's ON CONFLICT REPLACE. The statement's row count finds a conflict.
+            Action::Insert | Action::InsertIfMissing => (insert, format!(" ON CONFLICT({key}) DO NOTHING")),
             Action::Upsert => {
                 // Assigning the key would make SQLite rewrite the row's index entries, and check its foreign keys.
                 let mut assigned =

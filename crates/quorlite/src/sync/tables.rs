@@ -30,6 +30,8 @@ pub struct Table {
     /// The columns of the primary key.
     pub key: Vec<String>,
     columns: Vec<Column>,
+    /// The names of the columns that the table has in the target.
+    target_columns: Vec<String>,
 }
 
 struct Column {
@@ -47,23 +49,40 @@ impl Table {
             rows.map_err(|error| anyhow!("could not look up the table {name}: {error}; check the user's grants"))?;
         let mut key = Vec::from_iter(rows.iter().filter(|row| row[3] != 0));
         key.sort_by_key(|row| row[3].as_u64());
+        // ANY keeps values only in a STRICT table. A restricted user cannot look that up.
+        let is_any = |row: &Vec<Value>| to_text(&row[1]).eq_ignore_ascii_case("any");
+        let select_strict = format!("SELECT strict FROM pragma_table_list({})", quote_literal(name));
+        let is_strict = rows.iter().any(is_any) && cluster.query(select_strict)? != Ok(vec![vec![json!(0)]]);
         let to_column = |row: &Vec<Value>| Column {
             name: to_text(&row[0]),
-            // Outside a STRICT table, ANY would convert text to numbers.
-            declared_type: Some(to_text(&row[1]))
-                .filter(|it| !it.eq_ignore_ascii_case("any"))
-                .unwrap_or_default(),
+            declared_type: if is_strict && is_any(row) {
+                String::new()
+            } else {
+                to_text(&row[1])
+            },
             is_generated: row[2] != 0,
         };
         Ok((!rows.is_empty()).then(|| Self {
             name: name.to_owned(),
             key: key.into_iter().map(|row| to_text(&row[0])).collect(),
             columns: rows.iter().map(to_column).collect(),
+            target_columns: rows.iter().map(|row| to_text(&row[0])).collect(),
         }))
     }
 
     pub fn is_generated(&self, column: &str) -> bool {
         self.find_column(column).is_some_and(|column| column.is_generated)
+    }
+
+    /// Returns whether `column` is from an earlier schema, which neither cluster has anymore.
+    pub fn is_outdated(&self, column: &str) -> bool {
+        !self.target_columns.iter().any(|name| name.eq_ignore_ascii_case(column)) && !self.is_generated(column)
+    }
+
+    /// Returns whether `names` include all of the table's current columns.
+    pub fn is_covered_by(&self, names: &[&str]) -> bool {
+        self.stored_columns()
+            .all(|column| sql_syntax::is_one_of(&column.name, names))
     }
 
     fn find_column(&self, name: &str) -> Option<&Column> {
@@ -78,6 +97,12 @@ impl Table {
 }
 
 impl Selection {
+    /// Returns the feed's parameter `tables`.
+    pub fn format_filter(&self) -> String {
+        let listed = self.tables.iter().filter(|_| self.ignored.is_none());
+        Vec::from_iter(listed.map(|table| table.name.as_str())).join(",")
+    }
+
     /// Returns the index of the table `name`, if it is selected.
     pub fn find_table(&self, name: &str) -> Option<usize> {
         self.tables
@@ -150,7 +175,9 @@ pub fn select(arguments: &SyncArguments, source: &Cluster) -> Result<Selection> 
         for row in rows.map_err(|error| anyhow!("could not list the source's tables: {error}; use --tables"))? {
             let name = to_text(&row[0]);
             match row[1].as_str() {
-                Some("table") if name != POSITION_TABLE => names.push(name),
+                // Each cluster has its own history of migrations.
+                Some("table") if name != POSITION_TABLE && name != "quorlite_migrations" => names.push(name),
+                Some("view") => {}
                 Some("virtual") => print_notice(&format!("the virtual table {name} is not synced")),
                 _ => ignored.push(name),
             }
@@ -190,14 +217,18 @@ pub fn select(arguments: &SyncArguments, source: &Cluster) -> Result<Selection> 
 }
 
 /// Creates the tables that are missing in the target, and checks the others.
-pub fn prepare_target(selection: &Selection, target: &Cluster) -> Result<()> {
+pub fn prepare_target(selection: &mut Selection, target: &Cluster) -> Result<()> {
     let mut missing = Vec::new();
     let mut position_resets = Vec::new();
-    for table in &selection.tables {
+    for index in 0..selection.tables.len() {
+        let table = &selection.tables[index];
         match Table::load(target, &table.name)? {
-            Some(copy) => selection
-                .check_copy(table, &copy)
-                .map_err(|error| anyhow!("the target's table {} does not match the source's: {error}", table.name))?,
+            Some(copy) => {
+                selection.check_copy(table, &copy).map_err(|error| {
+                    anyhow!("the target's table {} does not match the source's: {error}", table.name)
+                })?;
+                selection.tables[index].target_columns = copy.target_columns;
+            }
             None => {
                 missing.push(selection.format_definition(table));
                 // If the table has been dropped, the position of any source would skip its rows.

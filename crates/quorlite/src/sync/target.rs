@@ -7,7 +7,7 @@
 //! | `position` | The ID of the last of the source's writes that has been applied completely |
 //! | `needs_copy` | Whether the feed alone cannot bring the table up to date |
 //! | `applied_changes` | How many of the table's changes have been applied from the next write, which is too large for one request |
-//! | `row_count` | How many rows the sync has stored. If the table has another number, someone else writes it too. NULL during a copy into a table that nobody else writes. |
+//! | `row_count` | How many rows the sync has stored. If the table has another number, someone else writes it too. |
 //! | `write_id` | Differs after every write, which requires the previous value |
 
 use std::time::{Duration, Instant};
@@ -47,7 +47,7 @@ struct Progress {
 #[derive(Clone, PartialEq, Eq)]
 pub struct TableProgress {
     pub applied_changes: u64,
-    pub row_count: Option<i64>,
+    pub row_count: i64,
 }
 
 /// The target, and the changes that it has not received yet.
@@ -109,11 +109,7 @@ impl<'a> TargetWriter<'a> {
             target.progress.needs_copy |= row["needs_copy"] != 0 || row["position"] != rows[0]["position"];
             target.progress.tables.push(TableProgress {
                 applied_changes: row["applied_changes"].as_u64().unwrap_or(0),
-                row_count: if row.is_null() {
-                    Some(0)
-                } else {
-                    row["row_count"].as_i64()
-                },
+                row_count: row["row_count"].as_i64().unwrap_or(0),
             });
             target.write_ids.push(row["write_id"].as_str().map(str::to_owned));
         }
@@ -145,6 +141,11 @@ impl<'a> TargetWriter<'a> {
         &self.progress.position
     }
 
+    /// Returns whether the target has a position for the table, or for no table at all.
+    pub fn has_history(&self, index: usize) -> bool {
+        self.write_ids[index].is_some() || self.write_ids.iter().all(Option::is_none)
+    }
+
     pub fn needs_copy(&self) -> bool {
         self.progress.needs_copy
     }
@@ -153,14 +154,13 @@ impl<'a> TargetWriter<'a> {
         &mut self.progress.tables[index]
     }
 
-    /// Gives up the stored position, and requires a copy.
+    /// Requires a copy, which begins with the changes after `position`.
     pub fn restart_at(&mut self, position: Position) {
         self.progress.position = position;
         self.progress.needs_copy = true;
     }
 
-    /// Adds a change, and first sends earlier changes if the request would be too large. The caller must update
-    /// [`Self::table`] afterward.
+    /// Adds a change, and first sends earlier changes if the request would be too large.
     pub fn push(&mut self, table_index: usize, action: Action, row: &Row<'_>, key: &[Operand]) -> Result<()> {
         let change = self.builder.build(table_index, action, row, key);
         let bytes = change.estimate_bytes(self.changes.last());
@@ -171,6 +171,7 @@ impl<'a> TargetWriter<'a> {
             self.send(self.changes.len(), &self.progress.clone())?;
         }
         self.changes.push(change);
+        self.table(table_index).row_count += i64::from(action == Action::Insert) - i64::from(action == Action::Delete);
         self.bytes += bytes;
         Ok(())
     }
@@ -350,7 +351,9 @@ impl<'a> TargetWriter<'a> {
         match (response.error.as_deref(), response.code.as_deref(), statement_error) {
             (None, _, None) => Ok(response.results.iter().map(|result| result.rows_affected).collect()),
             (_, Some("condition_failed"), _) => Err(anyhow!(
-                "the target has ignored a row, or is missing a row whose key has changed; {hint}"
+                "the target already has an inserted key, has ignored a row, or is missing a row whose key has changed; {hint}. \
+                 If the source reuses IDs, or sources share the table without --source-column, change or delete the \
+                 target's row. To keep that row instead of the source's, run once with --copy"
             )),
             (Some(error), ..) if error.starts_with("permission denied") => Err(anyhow!("target: {error}")),
             (Some(error), ..)
@@ -359,10 +362,6 @@ impl<'a> TargetWriter<'a> {
                 Err(Retryable::TooLarge(format!("target: {error}")).into())
             }
             (Some(error), ..) => Err(self.cluster.unavailable(error)),
-            (None, _, Some(error)) if error.starts_with("UNIQUE constraint") => Err(anyhow!(
-                "target: {error}: the source has inserted a key that the target already has, e.g. because it reuses IDs, or \
-                 because sources share the table without --source-column; change or delete the target's row"
-            )),
             (None, _, Some(error)) => Err(anyhow!("target: {error}; {hint}")),
         }
     }

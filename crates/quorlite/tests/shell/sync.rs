@@ -18,8 +18,8 @@ impl Pair {
         Self { source, target }
     }
 
-    /// Returns whether the sync has succeeded, and its messages.
-    fn try_sync(&self, options: &str) -> (bool, String) {
+    /// Returns the exit status and the messages.
+    fn try_sync(&self, options: &str) -> (Option<i32>, String) {
         let urls = [&self.source, &self.target].map(|node| format!("http://{}", node.http_address()));
         let mut command = Command::new(env!("CARGO_BIN_EXE_quorlite"));
         let output = command
@@ -29,22 +29,23 @@ impl Pair {
             .output()
             .unwrap();
         (
-            output.status.success(),
+            output.status.code(),
             String::from_utf8_lossy(&output.stderr).into_owned(),
         )
     }
 
     #[track_caller]
     fn sync(&self, options: &str) -> String {
-        let (is_success, messages) = self.try_sync(options);
-        assert!(is_success, "{messages}");
+        let (status, messages) = self.try_sync(options);
+        let has_kept_rows = messages.contains("but kept") || messages.contains("may remain");
+        assert_eq!(status, Some(if has_kept_rows { 3 } else { 0 }), "{messages}");
         messages
     }
 
     #[track_caller]
     fn assert_stops(&self, options: &str, cause: &str) {
-        let (is_success, messages) = self.try_sync(options);
-        assert!(!is_success && messages.contains(cause), "{messages}");
+        let (status, messages) = self.try_sync(options);
+        assert!(status == Some(1) && messages.contains(cause), "{messages}");
     }
 
     #[track_caller]
@@ -123,11 +124,18 @@ fn copy_never_changes_rows_that_may_be_from_another_source() {
         "{messages}"
     );
     assert_eq!(pair.list_target("v"), "a b other d");
+    pair.sync("--tables t --copy --overwrite");
+    pair.assert_same("SELECT * FROM t");
+    pair.target.execute("DELETE FROM t WHERE id = 2");
+    assert!(pair.sync("--tables t").contains("has lost rows"));
+    pair.assert_same("SELECT * FROM t");
 }
 
 #[test]
 fn reused_id_stops_the_sync_unless_one_write_replaces_the_row() {
     let pair = Pair::with_source("CREATE TABLE t(id INTEGER PRIMARY KEY, v); INSERT INTO t(v) VALUES('a')");
+    pair.target
+        .execute("CREATE TABLE t(device, id, v, PRIMARY KEY(device, id) ON CONFLICT REPLACE)");
     pair.sync(AS_DEVICE);
     pair.source
         .execute("REPLACE INTO t VALUES(1, 'b'); INSERT INTO t(v) VALUES('c')");
@@ -156,6 +164,41 @@ fn copy_includes_the_deleted_rows_that_the_feed_still_has() {
 }
 
 #[test]
+fn copy_keeps_the_backlog_and_does_not_overwrite_the_earlier_row_of_a_reused_id() {
+    let pair = Pair::with_source(
+        "CREATE TABLE t(id INTEGER PRIMARY KEY, v, old); CREATE TABLE u(id INTEGER PRIMARY KEY);
+         INSERT INTO t(id, v) VALUES(1, 'a'), (2, 'b')",
+    );
+    pair.sync(&format!("{AS_DEVICE} --tables t"));
+    for sql in [
+        "INSERT INTO u VALUES(1)",
+        "DELETE FROM t WHERE id = 1",
+        "INSERT INTO t(id, v) VALUES(1, 'reused'), (3, 'c')",
+        "UPDATE t SET v = upper(v)",
+        "DELETE FROM t WHERE id = 3",
+    ] {
+        pair.source.execute(sql);
+    }
+    for node in [&pair.source, &pair.target] {
+        node.execute("ALTER TABLE t DROP old");
+    }
+    pair.sync(&format!("{AS_DEVICE} --tables t,u"));
+    assert_eq!(pair.list_target("v"), "a B C");
+}
+
+#[test]
+fn mirror_survives_a_renamed_column_in_its_backlog() {
+    let pair = Pair::with_source("CREATE TABLE t(id INTEGER PRIMARY KEY, old)");
+    pair.sync("");
+    pair.source.execute("INSERT INTO t VALUES(1, 'a')");
+    for node in [&pair.source, &pair.target] {
+        node.execute("ALTER TABLE t RENAME old TO v");
+    }
+    pair.sync("");
+    assert_eq!(pair.list_target("v"), "a");
+}
+
+#[test]
 fn tables_that_cannot_be_synced_exactly_are_rejected() {
     let pair = Pair::with_source(
         "CREATE TABLE t(id INTEGER PRIMARY KEY, v TEXT); CREATE TABLE keyless(v); CREATE VIEW shown AS SELECT * FROM t;
@@ -174,6 +217,7 @@ fn tables_that_cannot_be_synced_exactly_are_rejected() {
     }
     for (definition, cause) in [
         ("(id INTEGER PRIMARY KEY, v INT)", "would convert"),
+        ("(id PRIMARY KEY, v ANY)", "would convert"),
         ("(id, v, PRIMARY KEY(id, v))", "its primary key must be (id)"),
         (
             "(id PRIMARY KEY, v); CREATE TRIGGER a AFTER INSERT ON t BEGIN UPDATE OR FAIL [T] SET v = 0; END",
