@@ -295,12 +295,15 @@ fn explain_failed_request(migration: &Migration, error: anyhow::Error) -> anyhow
     anyhow::anyhow!("{name} was not applied: {error:#}; {advice}")
 }
 
-/// Fails if the pending `migration` has the content of an applied file that is no longer among `migrations`.
+/// Fails if the pending `migration` has the content of an applied file that has the same number, or is no longer among
+/// `migrations`.
 fn check_is_not_renamed(migration: &Migration, migrations: &[Migration], history: &History) -> anyhow::Result<()> {
-    for (name, row) in history {
-        if migration.has_checksum(&row.checksum) && migrations.iter().all(|other| other.name != *name) {
+    let read_number = |name: &str| String::from_iter(name.chars().take_while(char::is_ascii_digit));
+    for (name, row) in history.iter().filter(|(_, row)| migration.has_checksum(&row.checksum)) {
+        let is_copy = !read_number(name).is_empty() && read_number(name) == read_number(&migration.name);
+        if is_copy || migrations.iter().all(|other| other.name != *name) {
             bail!(
-                "{} was already applied as {name} at {}; restore that name, or add a comment to the file if it must run again",
+                "{} was already applied as {name} at {}; restore that name or delete the copy, or add a comment to the file if it must run again",
                 migration.path.display(),
                 row.applied_at
             );

@@ -15,7 +15,7 @@ const PRECEDING_TOKENS: [&str; 14] = [
 
 /// A query for the foreign key violations of the tables in `temp.quorlite_affected`, and of their children.
 pub const SELECT_VIOLATIONS: &str = "WITH checked AS MATERIALIZED (SELECT name FROM main.sqlite_schema t \
-    WHERE type = 'table' AND sql LIKE '%references%' AND (name COLLATE NOCASE IN temp.quorlite_affected OR \
+    WHERE type = 'table' AND instr(lower(sql), 'references') AND (name COLLATE NOCASE IN temp.quorlite_affected OR \
     EXISTS(SELECT 1 FROM pragma_foreign_key_list(t.name, 'main') WHERE [table] COLLATE NOCASE IN temp.quorlite_affected))) \
     SELECT k.* FROM checked, pragma_foreign_key_check(checked.name, 'main') k";
 
@@ -29,7 +29,11 @@ pub fn record<'s>(statements: impl IntoIterator<Item = &'s str>) -> String {
         let mut previous = "";
         for token in sql_syntax::tokenize(sql) {
             if sql_syntax::is_one_of(previous, &PRECEDING_TOKENS) {
-                names.insert(quote_literal(&sql_syntax::unescape_name(token)));
+                // Only the outer brackets are quotes.
+                let bracketed = token.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+                names.insert(quote_literal(
+                    &bracketed.map_or_else(|| sql_syntax::unescape_name(token), str::to_owned),
+                ));
             }
             previous = token;
         }

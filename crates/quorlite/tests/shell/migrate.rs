@@ -304,6 +304,10 @@ fn only_the_foreign_keys_that_a_file_can_affect_are_checked() {
             "CREATE TABLE a(p REFERENCES b); INSERT INTO a VALUES(1); ALTER TABLE a RENAME TO c",
             "1 more row(s) in c",
         ),
+        (
+            "PRAGMA case_sensitive_like=ON; INSERT INTO queue VALUES(1)",
+            "1 more row(s) in child",
+        ),
         ("DROP INDEX by_id", r#"foreign key mismatch - "child""#),
         ("SELECT 1", r#"foreign key mismatch - "mismatched""#),
     ] {
