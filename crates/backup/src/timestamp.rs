@@ -10,8 +10,8 @@ use jiff::civil::DateTime;
 #[cfg(test)]
 mod tests;
 
-/// The accepted timestamp format with a UTC offset, besides those of RFC 3339.
-const TIME_FORMAT_WITH_OFFSET: &str = "%Y-%m-%d %H:%M:%S%.f %:z";
+/// The accepted timestamp formats with a UTC offset, besides those of RFC 3339.
+const TIME_FORMATS_WITH_OFFSET: [&str; 2] = ["%Y-%m-%d %H:%M:%S%.f %:z", "%Y-%m-%d %H:%M:%S%.f %z"];
 
 /// Accepted timestamp formats without an offset, which are interpreted as UTC.
 const TIME_FORMATS_WITHOUT_OFFSET: [&str; 4] = [
@@ -92,15 +92,15 @@ pub fn parse_time(text: &str) -> Result<i64, String> {
     if let Some(age_us) = text.strip_suffix("ago").and_then(parse_age_us) {
         return Ok(now_us().saturating_sub(age_us));
     }
-    if let Ok(time) = text
-        .parse()
-        .or_else(|_| Timestamp::strptime(TIME_FORMAT_WITH_OFFSET, text))
-    {
+    let zoned = TIME_FORMATS_WITH_OFFSET
+        .iter()
+        .find_map(|pattern| Timestamp::strptime(pattern, text).ok());
+    if let Some(time) = zoned.or_else(|| text.parse().ok()) {
         return Ok(time.as_microsecond());
     }
     let plain = TIME_FORMATS_WITHOUT_OFFSET
         .iter()
-        .find_map(|pattern| DateTime::strptime(pattern, text).ok());
+        .find_map(|pattern| DateTime::strptime(pattern, text.trim_end_matches('Z')).ok());
     let time = plain.ok_or_else(|| {
         format!(
             "invalid timestamp {text:?}; write it as \"2026-12-01 10:15:00\" for UTC, or append a UTC offset such \

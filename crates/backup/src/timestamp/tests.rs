@@ -48,3 +48,10 @@ fn relative_times_count_back_from_now() {
         assert!((before_us..=now_us()).contains(&time_us), "{text}");
     }
 }
+
+#[test]
+fn offset_may_omit_its_colon_and_the_year_may_end() {
+    let parse = |text| super::parse_time(text).unwrap();
+    assert_eq!(parse("2027-01-09 22:52:41 +0100"), parse("2027-01-09T21:52:41Z"));
+    assert_eq!(parse("9999-12-31T23:59:59Z"), 253_402_300_799_000_000);
+}

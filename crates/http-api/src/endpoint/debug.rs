@@ -92,10 +92,10 @@ async fn handle_samples(request: &mut ApiRequest) -> HandlerResult {
     json.begin_object();
     json.key("cdc_enabled").tree(&json!(state.options.is_cdc_enabled));
     json.key("collection_interval")
-        .string(&format_duration(SAMPLE_INTERVAL));
+        .string(format_duration(SAMPLE_INTERVAL));
     json.key("id").string(&state.options.store.name);
-    json.key("start_time").string(&format_time(state.started));
-    json.key("time").string(&format_time(SystemTime::now()));
+    json.key("start_time").string(format_time(state.started));
+    json.key("time").string(format_time(SystemTime::now()));
     json.key("values").begin_array();
     // A whole day takes megabytes, so the response counts toward the memory limit.
     json.out.begin_attempt();

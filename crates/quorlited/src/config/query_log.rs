@@ -11,12 +11,14 @@ use crate::flags::ParsedArgs;
 
 const MIN_DURATION_DEFAULT: Duration = Duration::from_secs(1);
 
-/// The contents of the file. As in rqlite, unknown members are ignored.
+/// The contents of the file. As in rqlite, unknown members are ignored, unless they look like a typo.
 #[derive(Deserialize)]
 struct QueryLogFile {
     /// Nanoseconds, or text such as `250ms`.
     min_duration: Option<Value>,
     no_expanded_sql: Option<bool>,
+    #[serde(flatten)]
+    unknown: serde_json::Map<String, Value>,
 }
 
 /// Returns the options, or the reason why the file is invalid.
@@ -28,6 +30,13 @@ pub(super) fn read_options(parsed: &ParsedArgs) -> Result<QueryLogOptions, Strin
             let invalid = |reason: String| format!("could not read -query-log file {path}: {reason}");
             let text = common::text::read_file(path).map_err(|error| invalid(error.to_string()))?;
             let file: QueryLogFile = serde_json::from_str(&text).map_err(|error| invalid(error.to_string()))?;
+            // This typo would write the values of parameters to the log.
+            let is_typo = |name: &&String| common::closest_match(name, ["no_expanded_sql"]).is_some();
+            if let Some(name) = file.unknown.keys().find(is_typo) {
+                return Err(invalid(format!(
+                    "unknown field `{name}`; did you mean `no_expanded_sql`?"
+                )));
+            }
             let threshold = parse_min_duration(file.min_duration).map_err(invalid)?;
             (Some(threshold), file.no_expanded_sql != Some(true))
         }

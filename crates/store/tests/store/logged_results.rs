@@ -650,12 +650,11 @@ async fn holder_returns_at_a_new_address() {
     let holder = fixture.start("a").await;
     let peer = holder.peer().clone();
     let former = holder.membership().former_member().map(|former| former.id);
-    assert_keeps_database(
-        leader
-            .membership()
-            .add_returning_member(peer.clone(), MemberKind::ReadReplica, former)
-            .await,
-    );
+    let as_replica = leader
+        .membership()
+        .add_returning_member(peer.clone(), MemberKind::ReadReplica, former);
+    let rejection = as_replica.await.unwrap_err().to_string();
+    assert!(rejection.contains("a is a voter"), "{rejection}");
     let joined = leader
         .membership()
         .add_returning_member(peer, MemberKind::Voter, former)

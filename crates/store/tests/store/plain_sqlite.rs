@@ -119,6 +119,8 @@ impl PlainSqlite {
             Err(rusqlite::Error::SqlInputError { msg, .. }) => format!("error: {msg}"),
             Err(error) => panic!("{sql}: {error}"),
             Ok(rows) if !rows.is_empty() => rows.join(" "),
+            // A statement that changes no rows does not report the rowid of an earlier one.
+            Ok(_) if reports_change_counters(sql) && self.connection.changes() == 0 => "0 after 0".to_owned(),
             Ok(_) if reports_change_counters(sql) && self.connection.last_insert_rowid() < 0 => {
                 format!("{} after a hidden rowid", self.connection.changes())
             }

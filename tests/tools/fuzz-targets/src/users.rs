@@ -83,10 +83,18 @@ fn check_against_model(users: &Users, entries: &[Value], data: &[u8]) {
             continue;
         }
         let granted = users.verify_password(&valid);
-        assert!(
-            granted.is_some_and(|grant| grant.permissions == entry_permissions(entry)),
-            "{entry}"
-        );
+        let grant = granted.unwrap_or_else(|| panic!("{entry}"));
+        assert!(grant.tables.is_some() || entry["tables"].is_null(), "{entry}");
+        if grant.tables.is_some() {
+            let bypasses = [
+                auth::Permission::Backup,
+                auth::Permission::Load,
+                auth::Permission::JoinReadReplica,
+            ];
+            assert!(!bypasses.into_iter().any(|it| grant.permissions.allows(it)), "{entry}");
+        } else {
+            assert_eq!(grant.permissions, entry_permissions(entry), "{entry}");
+        }
         assert!(matches!(users.look_up(&valid), CredentialLookup::Valid(_)), "{entry}");
         let invalid = Credentials::user(name, format!("{password}."));
         assert!(

@@ -148,6 +148,6 @@ async fn nested_statement_can_list_the_columns_of_a_listed_table() {
     )
     .await;
     assert_error(&result, "not authorized");
-    let result = send(&node, "device", "/db/query", json!("PRAGMA table_info(orders)")).await;
+    let result = send(&node, "device", "/db/query", json!("PRAGMA table_info(staff)")).await;
     assert_error(&result, "disallowed pragma");
 }

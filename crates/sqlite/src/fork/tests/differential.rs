@@ -164,12 +164,13 @@ fn replay_on_plain_sqlite(
 
 /// Returns whether the fork's result matches `expected`, the result from plain SQLite. The last insert rowid and the
 /// number of affected rows are compared only for INSERT, UPDATE and DELETE, because for other statements they are left
-/// over from an earlier statement.
+/// over from an earlier statement. So is the rowid of a statement that has changed no rows.
 fn results_match(sql: &str, fork_result: &ForkStatementResult, expected: &str) -> bool {
     let fork_result = format_result(fork_result);
     let is_write = ["INSERT", "UPDATE", "DELETE"].iter().any(|word| sql.starts_with(word));
     let has_counters = |text: &str| !text.starts_with(['[', '!']);
-    fork_result == expected || !is_write && has_counters(&fork_result) && has_counters(expected)
+    let changes_nothing = fork_result == "0/0" && expected.ends_with("/0");
+    fork_result == expected || changes_nothing || !is_write && has_counters(&fork_result) && has_counters(expected)
 }
 
 /// Runs a statement in the fork and on plain SQLite, and asserts that the results match. Returns whether the

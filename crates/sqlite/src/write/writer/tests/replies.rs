@@ -234,7 +234,7 @@ fn vacuum_must_be_the_only_statement_and_preserves_system_tables() {
     let mut db = Fixture::new();
     db.execute("CREATE TABLE t(a)");
     db.execute("INSERT INTO t VALUES(1)");
-    assert_eq!(db.execute(" -- tidy\n VACUUM"), "1/1");
+    assert_eq!(db.execute(" -- tidy\n VACUUM"), "0/0");
     assert_eq!(
         db.execute("VACUUM; SELECT 1"),
         "!cannot VACUUM from within a transaction"

@@ -275,7 +275,7 @@ fn dropping_every_table_in_sqlite_master_succeeds() {
     let drops: Vec<&str> = drops.iter().map(String::as_str).collect();
     let dropped = db.execute_atomic(&drops);
     assert!(!dropped.contains('!'), "{names}: {dropped}");
-    assert_eq!(db.execute("VACUUM"), "1/1");
+    assert_eq!(db.execute("VACUUM"), "0/0");
     assert_eq!(db.execute("CREATE TABLE t(a)"), "1/1");
 }
 
