@@ -91,8 +91,7 @@ async fn handle_samples(request: &mut ApiRequest) -> HandlerResult {
     let mut json = JsonWriter::new(Pretty::from(request.params.has_flag("pretty")));
     json.begin_object();
     json.key("cdc_enabled").tree(&json!(state.options.is_cdc_enabled));
-    json.key("collection_interval")
-        .string(format_duration(SAMPLE_INTERVAL));
+    json.key("collection_interval").string(format_duration(SAMPLE_INTERVAL));
     json.key("id").string(&state.options.store.name);
     json.key("start_time").string(format_time(state.started));
     json.key("time").string(format_time(SystemTime::now()));

@@ -50,6 +50,10 @@ impl FrontEnd {
             if self != Self::Session {
                 result.rowid = None;
             }
+            // rqlite's API does not repeat the rowid of an earlier statement.
+            if result.changes == Some(0) {
+                result.rowid = result.rowid.and(Some(0));
+            }
         }
     }
 }

@@ -49,7 +49,7 @@ fn values_become_literals() {
 
 #[test]
 fn long_values_and_statements_are_truncated() {
-    let values = [Parameter::positional(Value::Text("a".repeat(1000).into())), number(7)];
+    let values = [Parameter::positional(Value::Text("a".repeat(1000))), number(7)];
     let expected = format!("'{}'/*+744 bytes*/, 7", "a".repeat(256));
     assert_eq!(expand_sql("?, ?", &values), expected);
 
