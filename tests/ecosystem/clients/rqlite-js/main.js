@@ -90,7 +90,9 @@ async function errors (client) {
   assert.equal(results.getFirstError().message, 'no such table: nowhere')
   const { status, body } = await client.execute('INSERT INTO nowhere VALUES(1)', { raw: true })
   assert.equal(status, 200)
-  assert.deepEqual(body, { results: [{ error: 'no such table: nowhere' }] })
+  const message = 'no such table: nowhere'
+  const details = { message, sqlite: { code: 1, extended_code: 1 } }
+  assert.deepEqual(body, { results: [{ error: message, error_v2: details }] })
   await assert.rejects(client.execute([[1]], { retries: 0 }), (error) => error.response.status === 400)
 }
 
