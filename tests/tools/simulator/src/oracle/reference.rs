@@ -411,7 +411,7 @@ impl ReferenceDatabase {
         let last = self.connection.last_insert_rowid();
         self.connection.execute_batch("VACUUM")?;
         self.set_last_insert_rowid(last)?;
-        Ok(self.counters_result())
+        Ok(clear_counters(self.counters_result()))
     }
 
     fn set_last_insert_rowid(&self, rowid: i64) -> rusqlite::Result<()> {
@@ -599,4 +599,12 @@ fn is_multi_statement(sql: &str) -> bool {
 fn ends_with_comment(sql: &str) -> bool {
     let tail = sql.rsplit_once(';').map_or(sql, |(_, tail)| tail);
     tail.trim_start().starts_with("--")
+}
+
+/// Converts the result of a statement that has changed no row, for which SQLite reports the counters of an earlier one.
+fn clear_counters(outcome: OutcomeKind) -> OutcomeKind {
+    match outcome {
+        OutcomeKind::Changes(_) => OutcomeKind::Changes(WriteCounters::default()),
+        other => other,
+    }
 }

@@ -5,7 +5,7 @@ use protocol::request::{OutcomeKind, RequestKind, Statement, WriteReply};
 use rusqlite::ffi::{SQLITE_CONSTRAINT, SQLITE_CONSTRAINT_DATATYPE, SQLITE_CONSTRAINT_FOREIGNKEY};
 
 use super::{
-    ReferenceDatabase, StatementError, error_message, error_outcome, make_reply, starts_with_keyword,
+    ReferenceDatabase, StatementError, clear_counters, error_message, error_outcome, make_reply, starts_with_keyword,
     updates_changes_counter,
 };
 use crate::oracle::rng::ReferenceRng;
@@ -46,16 +46,20 @@ impl ReferenceDatabase {
             self.connection.execute_batch(&text.sql)?;
             // The rollback may have restored earlier statistics.
             self.execute_ignoring_errors("PRAGMA writable_schema=RESET");
-            return Ok(self.empty_result(kind));
+            return Ok(clear_counters(self.empty_result(kind)));
         }
         let prepared = self.connection.prepare(&text.sql)?;
         let is_read = prepared.readonly() || prepared.is_explain() != 0;
         drop(prepared);
         if is_read {
-            return self.run_sql(text, kind);
+            return self.run_sql(text, kind).map(clear_counters);
         }
         self.execute_ignoring_errors("SAVEPOINT step");
-        let outcome = self.run_sql(text, kind);
+        let total_changes = self.connection.total_changes();
+        let mut outcome = self.run_sql(text, kind);
+        if self.connection.total_changes() == total_changes {
+            outcome = outcome.map(clear_counters);
+        }
         if let Err(StatementError { error, .. }) = &outcome {
             let is_constraint = error.primary_code() == SQLITE_CONSTRAINT
                 && ![SQLITE_CONSTRAINT_DATATYPE, SQLITE_CONSTRAINT_FOREIGNKEY].contains(&error.code);
