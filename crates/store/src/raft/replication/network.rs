@@ -440,49 +440,44 @@ impl SendWindow {
 /// Sends each request as a frame, until the input ends or the stream breaks. The first frame includes the index that
 /// the follower has `acknowledged`, and the leader's `history`.
 ///
-/// Under a steady write load, a request that only updates the commit index is delayed until the next entries are ready.
-/// Sending that request separately would cost the leader and the follower as much as another write.
+/// Under a steady write load, a request that only updates the commit index is delayed, and the next request replaces it.
+/// Sending both would cost the leader and the follower as much as another write. openraft matches responses to requests
+/// by their log positions, so it needs no response to the replaced request.
 async fn send_requests<S>(
     mut acknowledged: u64,
     mut history: Vec<TermStart>,
-    mut input: S,
+    input: S,
     tx: mpsc::Sender<Bytes>,
     window: Arc<SendWindow>,
 ) -> io::Result<()>
 where
     S: Stream<Item = io::Result<AppendRequest>> + OptionalSend + Unpin + 'static,
 {
-    let mut send = |request: &AppendRequest| {
-        let frame = messages::encode_frame(&AppendMessage {
-            acknowledged: std::mem::take(&mut acknowledged),
-            history: std::mem::take(&mut history),
-            ..AppendMessage::from(request)
-        });
-        let first = request.entries.first().map_or(0, |entry| entry.log_id.index);
-        let admitted = window.acquire(frame.len(), first..first + request.entries.len() as u64);
-        async {
-            admitted.await;
-            tx.send(frame).await.is_ok()
-        }
-    };
+    let mut input = input.fuse();
     let mut pacing = AppendPacing::default();
-    let mut is_open = true;
-    while is_open && let Some(mut request) = input.next().await.transpose()? {
-        if request.entries.is_empty() && pacing.is_steady() {
-            let later = tokio::time::timeout(COMMIT_UPDATE_DELAY, input.next()).await;
-            // openraft expects a response to every request, so the empty request is still sent, but in the same network
-            // write as the next request.
-            is_open = send(&request).await;
-            match later {
-                Ok(Some(next)) => request = next?,
-                Ok(None) => break,
-                Err(_) => continue,
-            }
+    while let Some(mut request) = input.next().await.transpose()? {
+        let deadline = Instant::now() + COMMIT_UPDATE_DELAY;
+        while request.entries.is_empty()
+            && pacing.is_steady()
+            && let Ok(Some(next)) = tokio::time::timeout_at(deadline, input.next()).await
+        {
+            request = next?;
         }
         if !request.entries.is_empty() {
             pacing.record_send();
         }
-        is_open = is_open && send(&request).await;
+        let frame = messages::encode_frame(&AppendMessage {
+            acknowledged: std::mem::take(&mut acknowledged),
+            history: std::mem::take(&mut history),
+            ..AppendMessage::from(&request)
+        });
+        let first = request.entries.first().map_or(0, |entry| entry.log_id.index);
+        window
+            .acquire(frame.len(), first..first + request.entries.len() as u64)
+            .await;
+        if tx.send(frame).await.is_err() {
+            break;
+        }
     }
     Ok(())
 }

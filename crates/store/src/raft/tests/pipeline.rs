@@ -175,3 +175,26 @@ async fn unsolicited_response_fails_the_stream() {
     assert!(pipeline.next().await.expect("an error").is_err());
     assert!(pipeline.next().await.is_none());
 }
+
+#[tokio::test(start_paused = true)]
+async fn steady_load_sends_a_commit_update_only_if_no_entries_follow() {
+    let commit_update = |index| AppendEntriesRequest {
+        leader_commit: Some(log_id(Position { term: 1, index })),
+        entries: Vec::new(),
+        ..make_append_request(index, 10)
+    };
+    let rest = [
+        make_append_request(2, 10),
+        commit_update(2),
+        make_append_request(3, 10),
+        commit_update(3),
+    ];
+    let (to_peer, mut peer) = mpsc::channel(64);
+    let (_responses, from_peer) = mpsc::channel(64);
+    let rest = stream::iter(rest).chain(stream::pending());
+    let _pipeline = start_pipeline(0, &make_append_request(1, 10), rest, to_peer, from_peer);
+    assert_eq!(drain_frames(&mut peer).await.0, 3);
+    let last: messages::AppendMessage = messages::decode_frame(peer.recv().await.expect("open")).expect("valid");
+    let last = AppendEntriesRequest::<TypeConfig>::try_from(last).expect("valid");
+    assert_eq!(last.leader_commit, commit_update(3).leader_commit);
+}
