@@ -25,6 +25,8 @@ pub(crate) mod apply_wait;
 pub(crate) struct NodeState {
     /// The last applied index, published after the SQLite commit.
     pub applied: watch::Sender<u64>,
+    /// Ends the pause in which a follower collects entries for its next batch.
+    pub apply_request: Notify,
     /// Index of the last entry that Raft has delivered to the state machine. This index keeps advancing during a
     /// quarantine, while `applied` does not.
     pub received_index: AtomicU64,
@@ -53,6 +55,7 @@ impl NodeState {
     pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
         Self {
             applied: watch::Sender::new(0),
+            apply_request: Notify::new(),
             received_index: AtomicU64::new(0),
             applier: Arc::default(),
             apply_wait: ApplyWait::default(),

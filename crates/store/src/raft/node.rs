@@ -235,7 +235,12 @@ impl RaftNode {
             return Ok(());
         }
         let mut applied = self.state.applied.subscribe();
-        let reached = applied.wait_for(|applied| *applied >= index);
+        let reached = applied.wait_for(|applied| {
+            if *applied < index {
+                self.state.apply_request.notify_one();
+            }
+            *applied >= index
+        });
         match tokio::time::timeout(timeout, reached).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(_)) => Err(Error::Stopped("this node has stopped applying log entries".to_owned())),

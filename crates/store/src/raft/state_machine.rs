@@ -22,6 +22,7 @@
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use apply::publisher::Remainder;
 use apply::{DifferencePolicy, EntryBody, LastApplied};
@@ -65,6 +66,10 @@ pub(crate) const BATCH_ENTRIES_MAX: usize = 128;
 /// bounds a batch's memory use and how long it occupies the write connection.
 pub(crate) const BATCH_BYTES_MAX: usize = 4 * 1024 * 1024;
 
+/// Under a steady write load, a follower starts at most one batch in this time, unless something waits for an entry. A
+/// SQLite transaction costs much more than a small write in it.
+const FOLLOWER_BATCH_INTERVAL: Duration = Duration::from_millis(5);
+
 /// openraft's state machine on this node.
 pub(super) struct StateMachine {
     executor: Executor,
@@ -79,6 +84,8 @@ pub(super) struct StateMachine {
     resynced: Option<Position>,
     /// Delivered entries that are waiting for the rest of their pending commit; see [`Remainder::Incomplete`].
     incomplete: Batch,
+    /// When the state machine last became ready for more entries.
+    idle_since: Option<Instant>,
     metrics: Arc<StateMachineMetrics>,
 }
 
@@ -157,6 +164,7 @@ impl StateMachine {
             last_delivered: None,
             resynced: None,
             incomplete: Batch::default(),
+            idle_since: None,
             metrics: Arc::new(metrics),
         }
     }
@@ -582,10 +590,16 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     where
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
+        let started_at = Instant::now();
+        let mut should_pause = self
+            .idle_since
+            .is_some_and(|since| started_at - since < FOLLOWER_BATCH_INTERVAL);
         let mut batch = std::mem::take(&mut self.incomplete);
         let mut resolver = PlaceholderResolver::default();
         while let Some(item) = entries.next().await {
             let (entry, responder) = item?;
+            // Only the leader's own proposals have a responder.
+            should_pause &= responder.is_none();
             let entry = resolver.resolve(&self.entry_source.log, entry, entries.size_hint().0)?;
             self.record_delivery(entry.log_id.index)?;
             self.add_entry(&mut batch, &entry, responder).await?;
@@ -598,6 +612,12 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         if !delay.is_zero() {
             tokio::time::sleep(delay).await;
         }
+        let resumes_at = started_at + FOLLOWER_BATCH_INTERVAL;
+        if should_pause && Instant::now() < resumes_at {
+            // openraft passes all entries that are committed in the meantime to the next call.
+            let _ = tokio::time::timeout_at(resumes_at, self.state.apply_request.notified()).await;
+        }
+        self.idle_since = Some(Instant::now());
         Ok(())
     }
 
@@ -810,7 +830,7 @@ pub(crate) fn decode_apply_entry(at: Position, body: Bytes) -> io::Result<apply:
 pub(super) fn to_apply_entry(entry: &RaftEntry) -> apply::Entry {
     let body = match &entry.payload {
         EntryPayload::Normal(proposal) if proposal.command().is_valid_at(position(&entry.log_id)) => {
-            debug_assert!(!proposal.is_placeholder(), "a placeholder would replace a write (D2)");
+            assert!(!proposal.is_placeholder(), "a placeholder would replace a write (D2)");
             EntryBody::Command(proposal.command().clone())
         }
         EntryPayload::Blank | EntryPayload::Normal(_) => EntryBody::Blank,

@@ -9,6 +9,7 @@ use store::Node;
 use store::config::Config;
 use store::environment::Runner;
 use store::member::Leadership;
+use store::node::ReadRequest;
 use tokio::time::{Instant, sleep};
 
 use crate::availability::{add_replica, partition, set_latencies};
@@ -246,5 +247,35 @@ mod mutations {
             let text = String::from_utf8_lossy(&output.stdout);
             assert!(text.contains("stale read on"), "{mutation:?}: {text}");
         }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn follower_collects_a_steady_load_into_batches_unless_a_read_waits() {
+    let (cluster, leader) = form_cluster(&["a", "b", "c"], |_| {}).await;
+    let follower = cluster.follower().await;
+    let count_batches = || -> u64 { follower.metrics().value("quorlite_applied_batches_total", &[]).unwrap() };
+    let before = count_batches();
+    let mut index = 0;
+    for _ in 0..50 {
+        index = execute_ok(&leader, &["INSERT INTO t VALUES('new')"]).await.index;
+        sleep(Duration::from_millis(1)).await;
+    }
+    sleep(Duration::from_millis(7)).await;
+    assert_eq!(follower.applied(), index);
+    let batches = count_batches() - before;
+    assert!(batches <= 25, "{batches} batches");
+
+    for _ in 0..20 {
+        let index = execute_ok(&leader, &["INSERT INTO t VALUES('new')"]).await.index;
+        // The next entry carries the commit index.
+        execute_ok(&leader, &["INSERT INTO t VALUES('new')"]).await;
+        let started = Instant::now();
+        let read = ReadRequest {
+            min_index: index,
+            ..ReadRequest::new(ReadLevel::None, TIMEOUT)
+        };
+        follower.reader().confirm_read(read).await.unwrap();
+        assert_eq!(started.elapsed(), Duration::ZERO);
     }
 }
