@@ -605,7 +605,10 @@ pub enum Error {
         line: usize,
     },
     /// A user has permissions that contradict its table restriction. The file is used without those permissions.
-    #[error("user {user} is restricted to specific tables, and therefore cannot have these permissions: {names}")]
+    #[error(
+        "user {user} is restricted to specific tables, and therefore cannot have these permissions: {names}; to let it \
+         read or write a table, grant TABLE:select, TABLE:insert, TABLE:update or TABLE:delete"
+    )]
     WithheldPermissions {
         /// The username.
         user: String,

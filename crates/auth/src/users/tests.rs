@@ -289,3 +289,10 @@ fn helm_chart_accepts_exactly_the_known_fields() {
     let fields = BTreeSet::from_iter(fields.keys().map(String::as_str));
     assert_eq!(fields, BTreeSet::from(KNOWN_FIELDS));
 }
+
+#[test]
+fn query_permission_beside_a_grant_suggests_select() {
+    let users = parse_users(r#"[{"username":"pump","password":"x","perms":["query","reading:insert"]}]"#).unwrap();
+    let message = users.check_withheld_permissions("pump").unwrap_err().to_string();
+    assert!(message.contains("grant TABLE:select"), "{message}");
+}
