@@ -67,7 +67,7 @@ pub fn main(arguments: &SyncArguments) -> Result<ExitCode> {
         };
         match error.downcast_ref() {
             Some(Retryable::TooLarge(_)) if state.write_bytes_max > WRITE_BYTES_MIN => state.write_bytes_max /= 2,
-            Some(Retryable::TooLarge(_)) => return Err(error.context("a row is too large for the target")),
+            Some(Retryable::TooLarge(_)) => return Err(error.context("the target rejects even the smallest write")),
             Some(Retryable::Outdated(_)) => {}
             // A timer runs the command again, and must learn of an outage.
             Some(Retryable::Unavailable(_)) if !arguments.once || started_at.elapsed() < RETRY_DELAY_MAX => {}
@@ -111,7 +111,7 @@ fn synchronize(arguments: &SyncArguments, source: &Cluster, target: &Cluster, st
     }
     if state.needs_copy || target.needs_copy() || copy::has_lost_rows(&selection, &mut target)? {
         target.restart_at(target.position().clone());
-        state.has_kept_rows |= copy::copy_tables(source, &selection, &mut target, arguments.overwrite)?;
+        state.has_kept_rows |= copy::copy_tables(source, &selection, &mut target)?;
         state.needs_copy = false;
     }
     state.is_connected = true;

@@ -63,6 +63,31 @@ pub fn quote_literal_on_one_line(text: &str) -> String {
     quote_literal_without(text, b"\n\r\0")
 }
 
+/// Returns the tables and indexes that the statement or trigger `sql` creates, alters, drops or writes. The list can also
+/// contain words that are no such names, e.g. `SET` for an upsert.
+pub fn list_changed_names(sql: &str) -> Vec<String> {
+    let mut names = Vec::new();
+    let mut tokens = tokenize(sql);
+    while let Some(token) = tokens.next() {
+        let is_delete = token.eq_ignore_ascii_case("DELETE") && tokens.accept_keyword("FROM");
+        if !is_delete && !is_one_of(token, &["INDEX", "INTO", "TABLE", "TO", "UPDATE"]) {
+            continue;
+        }
+        // The name can follow `OR REPLACE`, `IF NOT EXISTS` and a schema.
+        let skipped_count = usize::from(tokens.accept_keyword("OR"));
+        let mut name = tokens.nth(skipped_count);
+        tokens.accept_keyword("NOT");
+        while tokens.accept_keyword("EXISTS") || tokens.accept_keyword(".") {
+            name = tokens.next();
+        }
+        let name = name.unwrap_or_default();
+        // Only the outer brackets are quotes.
+        let bracketed = name.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+        names.push(bracketed.map_or_else(|| sql_syntax::unescape_name(name), str::to_owned));
+    }
+    names
+}
+
 fn quote_literal_without(text: &str, codes: &[u8]) -> String {
     let mut quoted = format!("'{}'", text.replace('\'', "''"));
     for &code in codes {

@@ -5,13 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::syntax::quote_literal;
-
-/// The tokens that can precede the name of a table or an index that a statement changes.
-const PRECEDING_TOKENS: [&str; 14] = [
-    "ABORT", "EXISTS", "FAIL", "FROM", "IGNORE", "INDEX", "INTO", "ON", "REPLACE", "ROLLBACK", "TABLE", "TO", "UPDATE",
-    ".",
-];
+use crate::syntax::{list_changed_names, quote_literal};
 
 /// A query for the foreign key violations of the tables in `temp.quorlite_affected`, and of their children.
 pub const SELECT_VIOLATIONS: &str = "WITH checked AS MATERIALIZED (SELECT name FROM main.sqlite_schema t \
@@ -26,17 +20,7 @@ pub fn record<'s>(statements: impl IntoIterator<Item = &'s str>) -> String {
     for sql in statements {
         // A query in a migration exists for the side effects of its functions.
         is_in_doubt |= sql_syntax::begins_with(sql, &["SELECT", "VALUES"]);
-        let mut previous = "";
-        for token in sql_syntax::tokenize(sql) {
-            if sql_syntax::is_one_of(previous, &PRECEDING_TOKENS) {
-                // Only the outer brackets are quotes.
-                let bracketed = token.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
-                names.insert(quote_literal(
-                    &bracketed.map_or_else(|| sql_syntax::unescape_name(token), str::to_owned),
-                ));
-            }
-            previous = token;
-        }
+        names.extend(list_changed_names(sql).iter().map(|name| quote_literal(name)));
     }
     let names = Vec::from_iter(names).join("), (");
     // A name with quotes is spelled differently in a trigger. A virtual table can write any table.

@@ -35,8 +35,8 @@ pub struct SyncArguments {
     /// Begin with a copy, even if the target has a position.
     #[arg(long)]
     pub(super) copy: bool,
-    /// Let a copy change and delete the target's rows, even if someone else may have written them.
-    #[arg(long, conflicts_with = "no_deletes")]
+    /// Let a copy replace the target's rows, and delete them unless --no-deletes is set, even if they may not be from this source.
+    #[arg(long)]
     pub(super) overwrite: bool,
     /// Exit when the target has caught up, instead of following the source.
     #[arg(long)]

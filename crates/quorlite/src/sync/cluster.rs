@@ -2,15 +2,27 @@
 
 use std::fs::File;
 use std::io::{self, BufReader, Seek as _};
+use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Context as _, Result, anyhow, bail};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::client::{ApiClient, ClientError, OutgoingRequest, StatusCode, StreamedResponse, Upload};
+use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, StatusCode, StreamedResponse, Upload};
 
 /// Every read sees all earlier writes, and returns the values as they are stored.
-const QUERY_PATH: &str = "db/query?level=linearizable&stored_values&visible_index";
+const QUERY_PATH: &str = "db/query?level=linearizable&stored_values&visible_index&sqlite_code";
+
+/// Enough for a write of the default size at 64 kbit/s.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(300);
+
+const PERMISSION_DENIED: &str = "SQLITE_AUTH";
+
+/// Explains a statement that has not changed the expected number of rows.
+const CONFLICT_MESSAGE: &str = "the target already has an inserted key, has ignored a row, or has other values in a row \
+    that the source has changed; the target was not changed. If quorlite undo has brought deleted rows back, run this \
+    command once with --copy. If the source reuses IDs, or sources share the table without --source-column, give the \
+    target's rows other keys first. To replace the target's rows instead, run it once with --copy --overwrite";
 
 /// A failure after which the sync starts again. Any other error ends it.
 #[derive(Debug, thiserror::Error)]
@@ -28,21 +40,23 @@ pub enum Retryable {
 
 /// The response to a SQL request, whose rows have the type `Rows`.
 #[derive(Deserialize)]
-pub struct SqlResponse<Rows> {
+struct SqlResponse<Rows> {
     #[serde(default = "Vec::new")]
-    pub results: Vec<SqlResult<Rows>>,
-    pub error: Option<String>,
-    pub code: Option<String>,
+    results: Vec<SqlResult<Rows>>,
+    error: Option<String>,
+    code: Option<String>,
+    sqlite_code: Option<String>,
     #[serde(default)]
-    pub raft_index: u64,
+    raft_index: u64,
 }
 
 #[derive(Deserialize)]
-pub struct SqlResult<Rows> {
+struct SqlResult<Rows> {
     values: Option<Rows>,
-    pub error: Option<String>,
+    error: Option<String>,
+    sqlite_code: Option<String>,
     #[serde(default)]
-    pub rows_affected: u64,
+    rows_affected: u64,
 }
 
 /// The source or the target.
@@ -66,20 +80,43 @@ impl Cluster {
         id.ok_or_else(|| self.unavailable("the server is still starting, or is not Quorlite"))
     }
 
-    /// Returns the rows of a small query, or the statement's error.
-    pub fn query(&self, statement: impl Into<Value>) -> Result<Result<Vec<Vec<Value>>, String>> {
-        let request = OutgoingRequest::post(QUERY_PATH, Upload::json(json!([statement.into()]).to_string()));
+    /// Returns the rows of a small query, or `None` if the user's grants do not allow it.
+    pub fn query_if_permitted(&self, sql: &str) -> Result<Option<Vec<Vec<Value>>>> {
+        let request = OutgoingRequest::post(QUERY_PATH, Upload::json(json!([sql]).to_string()));
         let mut response: SqlResponse<_> = self.fetch(&request)?.parse().map_err(|error| self.classify(error))?;
         match (response.error, response.results.pop()) {
-            (None, Some(result)) => Ok(result.error.map_or(Ok(result.values.unwrap_or_default()), Err)),
+            (None, Some(result)) if result.sqlite_code.as_deref() == Some(PERMISSION_DENIED) => Ok(None),
+            (None, Some(SqlResult { error: Some(error), .. })) => bail!("{}: {sql}: {error}", self.role),
+            (None, Some(result)) => Ok(Some(result.values.unwrap_or_default())),
             (error, _) => Err(self.unavailable(error.as_deref().unwrap_or("the response has no result"))),
         }
     }
 
-    /// Like [`Self::query`], for a statement that must succeed.
-    pub fn require_rows(&self, sql: &str) -> Result<Vec<Vec<Value>>> {
-        self.query(sql)?
-            .map_err(|error| anyhow!("{}: {sql}: {error}", self.role))
+    /// Returns the rows of a small query.
+    pub fn query(&self, sql: &str) -> Result<Vec<Vec<Value>>> {
+        let rows = self.query_if_permitted(sql)?;
+        rows.with_context(|| format!("{}: {sql}: permission denied; check the user's grants", self.role))
+    }
+
+    /// Runs the statements in `body` atomically, and returns how many rows each has changed.
+    pub fn execute(&self, body: impl Into<bytes::Bytes>) -> Result<Vec<u64>> {
+        let request = OutgoingRequest::post("db/execute?transaction&sqlite_code", Upload::json(body))
+            .with_timeout(RequestTimeout::Until(Instant::now() + WRITE_TIMEOUT));
+        let response: SqlResponse<Value> = self.fetch(&request)?.parse().map_err(|error| self.classify(error))?;
+        let statement_error = response.results.last().and_then(|result| result.error.as_ref());
+        match (
+            response.error,
+            response.code.as_deref(),
+            response.sqlite_code.as_deref(),
+        ) {
+            (None, ..) if let Some(error) = statement_error => bail!("target: {error}; the target was not changed"),
+            (None, ..) => Ok(response.results.iter().map(|result| result.rows_affected).collect()),
+            (_, Some("condition_failed"), _) => bail!(CONFLICT_MESSAGE),
+            (Some(error), _, Some(PERMISSION_DENIED)) => bail!("target: {error}"),
+            // The write has exceeded its time or memory limit. A full disk and corruption have a code of SQLite.
+            (Some(error), Some("write_discarded"), None) => bail!(Retryable::TooLarge(format!("target: {error}"))),
+            (Some(error), ..) => Err(self.unavailable(&error)),
+        }
     }
 
     /// Runs `queries` on one snapshot, and returns a temporary file with the response, and the snapshot's log index. A
@@ -115,7 +152,7 @@ impl Cluster {
         Retryable::Unavailable(format!("{}: {reason}", self.role)).into()
     }
 
-    pub fn classify(&self, error: ClientError) -> anyhow::Error {
+    fn classify(&self, error: ClientError) -> anyhow::Error {
         let role = self.role;
         match &error {
             _ if error.is_too_large() => Retryable::TooLarge(format!("{role}: {error}")).into(),

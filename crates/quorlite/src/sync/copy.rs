@@ -1,7 +1,7 @@
 //! Copies one snapshot of the source's tables into the target, which may already have some of the rows.
 //!
 //! A copy overwrites or deletes a row of the target only if that row must have come from this source, and if the target
-//! is meant to mirror the source. Otherwise, it only adds rows.
+//! is meant to mirror the source. Otherwise, it only adds rows, unless the user has passed `--overwrite`.
 
 use std::fs::File;
 use std::io::{self, Seek as _};
@@ -20,12 +20,7 @@ use crate::syntax::{quote_identifier, quote_literal};
 
 /// Copies the tables, and advances the target's position to the snapshot. Returns whether the target has kept rows that
 /// may differ from the source's.
-pub fn copy_tables(
-    source: &Cluster,
-    selection: &Selection,
-    target: &mut TargetWriter<'_>,
-    overwrites: bool,
-) -> Result<bool> {
+pub fn copy_tables(source: &Cluster, selection: &Selection, target: &mut TargetWriter<'_>) -> Result<bool> {
     let names = Vec::from_iter(selection.tables.iter().map(|table| quote_identifier(&table.name)));
     let queries = Vec::from_iter(names.iter().map(|name| format!("SELECT * FROM {name}")));
     let (mut snapshot, index) = StatusLine::show_during("reading the source", || source.download(&queries))?;
@@ -36,7 +31,7 @@ pub fn copy_tables(
     let mut is_own = vec![false; names.len()];
     for (table_index, is_own) in is_own.iter_mut().enumerate() {
         if !selection.keeps_deleted_rows {
-            *is_own = claim_table(selection, target, table_index, overwrites)?;
+            *is_own = claim_table(selection, target, table_index)?;
         } else if target.has_history(table_index) {
             follow(
                 source,
@@ -56,16 +51,13 @@ pub fn copy_tables(
             status.show(&format!("copied {} rows of {}", row_counts[index], names[index]));
         }
         let action = match stored_keys.binary_search(&row.hash_key(index)) {
-            _ if !is_own[index] => Action::InsertIfMissing,
+            _ if !is_own[index] => Action::for_copy(selection),
             Ok(_) => Action::Upsert,
             Err(_) => Action::Insert,
         };
         target.push(index, action, row, &[])
     })?;
-    for (index, count) in row_counts.iter().enumerate() {
-        target.table(index).row_count = *count;
-    }
-    target.finish_copy(position)?;
+    target.finish_copy(position, &row_counts)?;
     for ((name, count), kept_count) in names.iter().zip(row_counts).zip(&target.kept_counts) {
         print_notice(&match kept_count {
             0 => format!("copied {count} rows of {name}"),
@@ -108,17 +100,17 @@ fn format_rows(selection: &Selection, index: usize) -> String {
 fn count_rows(selection: &Selection, target: &TargetWriter<'_>, index: usize) -> Result<i64> {
     let rows = target
         .cluster
-        .require_rows(&format!("SELECT count(*) {}", format_rows(selection, index)))?;
+        .query(&format!("SELECT count(*) {}", format_rows(selection, index)))?;
     Ok(rows[0][0].as_i64().unwrap_or(0))
 }
 
 /// Returns whether the copy may change and delete all of [`format_rows`].
-fn claim_table(selection: &Selection, target: &mut TargetWriter<'_>, index: usize, overwrites: bool) -> Result<bool> {
+fn claim_table(selection: &Selection, target: &mut TargetWriter<'_>, index: usize) -> Result<bool> {
     let count = count_rows(selection, target, index)?;
-    let stored_count = &mut target.table(index).row_count;
-    let is_own = overwrites || selection.source_column.is_some() || count == 0 || count == *stored_count;
+    let stored = target.table(index);
+    let is_own = selection.overwrites || selection.source_column.is_some() || count == 0 || count == stored.row_count;
     if is_own {
-        *stored_count = count;
+        (stored.row_count, stored.has_kept_rows) = (count, false);
     } else {
         print_notice(&format!(
             "someone else has written the target's table {}, so the copy changes and deletes no rows; rows that the source \
@@ -153,7 +145,7 @@ fn delete_stale_rows(
     for_each_row(&mut stored, selection, &mut |index, row| {
         let key = row.hash_key(index);
         if keys.binary_search(&key).is_err() {
-            return target.push(index, Action::Delete, row, &row.key);
+            return target.push(index, Action::Delete, row, &[]);
         }
         stored_keys.push(key);
         Ok(())

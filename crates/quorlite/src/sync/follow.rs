@@ -1,6 +1,6 @@
 //! Applies the source's change feed to the target.
 
-use std::collections::HashSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, UNIX_EPOCH};
 
 use anyhow::Result;
@@ -8,9 +8,12 @@ use anyhow::Result;
 use crate::report::{StatusLine, print_notice};
 use crate::sync::cluster::{Cluster, Retryable};
 use crate::sync::feed::{Event, Feed, Message, Position};
-use crate::sync::statements::{Action, Row};
+use crate::sync::statements::{Action, Operand, Row};
 use crate::sync::tables::Selection;
 use crate::sync::target::TargetWriter;
+
+/// How much memory the values of a write's deleted rows may use. They are needed if the write inserts their keys again.
+const DELETED_BYTES_MAX: usize = 1 << 20;
 
 /// What the target contains while changes are applied to it.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -31,19 +34,15 @@ pub fn follow(
     end: Option<u64>,
 ) -> Result<()> {
     let tables = match stage {
-        Stage::Current => selection.format_filter(),
         // A gap in one table's changes would hide those of the others.
-        Stage::BeforeCopy { table_index } => selection.tables[table_index].name.clone(),
+        Stage::BeforeCopy { table_index } if selection.tables[table_index].can_be_listed() => {
+            selection.tables[table_index].name.clone()
+        }
+        _ => selection.format_filter(),
     };
     let mut feed = Feed::open(source, &tables, Some(&target.position().id))?;
     let mut reached = target.position().index;
-    let mut translator = Translator {
-        selection,
-        stage,
-        change_counts: vec![0; selection.tables.len()],
-        deleted_keys: HashSet::new(),
-        inserted_keys: Some(HashSet::new()),
-    };
+    let mut translator = Translator::new(selection, stage);
     let mut status = StatusLine::new();
     let (mut shown_count, mut committed_at) = (target.sent_count, Duration::ZERO);
     while end.is_none_or(|end| reached < end) {
@@ -72,7 +71,6 @@ pub fn follow(
                 target.request_copy()?;
                 return Err(Retryable::Outdated(format!("{reason}, so the tables must be copied")).into());
             } else if message.gap.is_some() {
-                translator.inserted_keys = None;
                 print_notice(&format!(
                     "{reason}; rows that were inserted and deleted in that time are missing"
                 ));
@@ -88,8 +86,7 @@ pub fn follow(
         // A heartbeat between the parts of a write repeats the previous position.
         if let Some(position) = position.filter(|position| position.index > reached) {
             reached = position.index;
-            translator.change_counts.fill(0);
-            translator.deleted_keys = HashSet::new();
+            translator = Translator::new(selection, stage);
             if stage == Stage::Current {
                 target.complete_write(position);
             }
@@ -122,69 +119,110 @@ fn find_discontinuity(selection: &Selection, message: &Message<'_>) -> Option<St
     Some(format!("the source has the new table {}", event.table))
 }
 
-/// Decides what each change of the source means for the target.
+/// A row before its update, or before the delete that an insert of the same key follows.
+struct PreviousRow {
+    key: Vec<Operand>,
+    values: Vec<Operand>,
+}
+
+/// Decides what the changes of one of the source's writes mean for the target.
+///
+/// A key usually identifies the same row in both clusters. But a copy can keep a row of the target whose ID the source has
+/// reused. From then on, a change applies only to a row that has all of the source's previous values.
 struct Translator<'s> {
     selection: &'s Selection,
     stage: Stage,
-    /// The number of changes to each table in the current write.
+    /// The number of changes to each table.
     change_counts: Vec<u64>,
-    /// The rows that the target keeps although the current write has deleted them.
-    deleted_keys: HashSet<u64>,
-    /// Before a copy, the rows that were inserted after the target's position, or `None` after a gap. A row of the target
-    /// with such a key is an earlier one, and must not be overwritten.
-    inserted_keys: Option<HashSet<u64>>,
+    /// The rows that the target keeps although the write has deleted them.
+    deleted_keys: BTreeSet<u64>,
+    /// The latest of these rows by table and folded key, if their keys do not suffice to replace them, and their size.
+    deleted_rows: BTreeMap<(usize, Vec<String>), PreviousRow>,
+    deleted_bytes: usize,
 }
 
-impl Translator<'_> {
+impl<'s> Translator<'s> {
+    fn new(selection: &'s Selection, stage: Stage) -> Self {
+        Self {
+            selection,
+            stage,
+            change_counts: vec![0; selection.tables.len()],
+            deleted_keys: BTreeSet::new(),
+            deleted_rows: BTreeMap::new(),
+            deleted_bytes: 0,
+        }
+    }
+
     fn apply(&mut self, target: &mut TargetWriter<'_>, event: &Event<'_>, next: Option<&Event<'_>>) -> Result<()> {
-        let Some(index) = self.selection.find_table(&event.table) else {
+        let is_followed =
+            |&table_index: &usize| [Stage::Current, Stage::BeforeCopy { table_index }].contains(&self.stage);
+        let Some(index) = self.selection.find_table(&event.table).filter(is_followed) else {
             return Ok(());
         };
         let table = &self.selection.tables[index];
-        let before = event
-            .before
-            .as_ref()
-            .map(|values| Row::from_feed(table, values))
-            .transpose()?;
-        let after = event
-            .after
-            .as_ref()
-            .map(|values| Row::from_feed(table, values))
-            .transpose()?;
-        let Some(row) = after.as_ref().or(before.as_ref()) else {
+        let is_current = self.stage == Stage::Current;
+        let trusts_keys = is_current && !target.table(index).has_kept_rows;
+        self.change_counts[index] += 1;
+        let mut push = |action, row: &Row<'_>, previous: &[Operand]| {
+            if !is_current || self.change_counts[index] > target.table(index).applied_changes {
+                target.push(index, action, row, previous)?;
+                target.table(index).applied_changes = self.change_counts[index];
+            }
+            Ok(())
+        };
+        let before = Row::from_feed(table, event.before.as_ref())?;
+        let Some(row) = Row::from_feed(table, event.after.as_ref())? else {
+            let Some(row) = before else { return Ok(()) };
+            // REPLACE is reported as a delete and an insert. A delete would run the target's foreign key actions.
+            let insert = next.filter(|next| next.before.is_none() && next.table == event.table);
+            let inserted = Row::from_feed(table, insert.and_then(|insert| insert.after.as_ref()))?;
+            let is_replaced = inserted.is_some_and(|inserted| inserted.key == row.key);
+            if !is_replaced && !self.selection.keeps_deleted_rows {
+                return push(
+                    if trusts_keys {
+                        Action::Delete
+                    } else {
+                        Action::DeleteExact
+                    },
+                    &row,
+                    &[],
+                );
+            } else if !is_replaced && !is_current {
+                push(Action::for_copy(self.selection), &row, &[])?;
+            }
+            self.deleted_keys.insert(row.hash_key(index));
+            if !trusts_keys || !table.nocase_key.is_empty() {
+                self.remember_values(index, row);
+            }
             return Ok(());
         };
-        let key = row.hash_key(index);
-        // REPLACE is reported as a delete and an insert. A delete would run the target's foreign key actions.
-        let inserted = next.filter(|next| after.is_none() && next.before.is_none() && next.table == event.table);
-        let inserted = inserted
-            .and_then(|next| next.after.as_ref())
-            .map(|values| Row::from_feed(table, values));
-        let is_replaced = inserted.transpose()?.is_some_and(|inserted| inserted.key == row.key);
-        let action = match (&before, &after) {
-            (Some(before), Some(after)) if before.key != after.key => Some(Action::Move),
-            (Some(_), Some(_)) => Some(Action::Upsert),
-            (None, _) if self.deleted_keys.remove(&key) => Some(Action::Upsert),
-            (None, _) => Some(Action::Insert),
-            (Some(_), None) if is_replaced || self.selection.keeps_deleted_rows => {
-                self.deleted_keys.insert(key);
-                (!is_replaced && self.stage != Stage::Current).then_some(Action::InsertIfMissing)
-            }
-            (Some(_), None) => Some(Action::Delete),
+        let is_inserted_again = before.is_none() && self.deleted_keys.remove(&row.hash_key(index));
+        let previous = match before {
+            Some(Row { key, values, .. }) => Some(PreviousRow { key, values }),
+            None => self.deleted_rows.remove(&(index, row.fold_key(table))),
         };
-        self.change_counts[index] += 1;
-        let action = action.filter(|action| match (self.stage, action, &mut self.inserted_keys) {
-            (Stage::Current, ..) => self.change_counts[index] > target.table(index).applied_changes,
-            (_, Action::Insert | Action::Move, Some(keys)) => {
-                keys.insert(key);
-                false
+        match previous {
+            Some(PreviousRow { key, .. }) if key == row.key && trusts_keys => push(Action::Upsert, &row, &[]),
+            Some(PreviousRow { values, .. }) if is_current => push(Action::UpdateExact, &row, &values),
+            Some(PreviousRow { key, values }) if key == row.key && !self.selection.overwrites => {
+                push(Action::UpdateIfExact, &row, &values)
             }
-            (_, Action::Upsert, Some(keys)) => !keys.contains(&key),
-            (_, action, _) => *action == Action::InsertIfMissing,
-        });
-        let Some(action) = action else { return Ok(()) };
-        target.push(index, action, row, &before.as_ref().unwrap_or(row).key)?;
-        target.table(index).applied_changes = self.change_counts[index];
-        Ok(())
+            None if is_inserted_again && trusts_keys => push(Action::Upsert, &row, &[]),
+            None if is_current => push(Action::Insert, &row, &[]),
+            // The copy, or the delete that precedes it, stores the row.
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    fn remember_values(&mut self, index: usize, row: Row<'_>) {
+        if self.deleted_bytes > DELETED_BYTES_MAX {
+            (self.deleted_rows, self.deleted_bytes) = (BTreeMap::new(), 0);
+        }
+        let sizes = row.values.iter().map(|value| size_of_val(value) + value.as_str().len());
+        self.deleted_bytes += size_of::<PreviousRow>() + sizes.sum::<usize>();
+        let folded_key = row.fold_key(&self.selection.tables[index]);
+        let Row { key, values, .. } = row;
+        self.deleted_rows
+            .insert((index, folded_key), PreviousRow { key, values });
     }
 }

@@ -44,6 +44,11 @@ impl From<&CellValue<'_>> for Operand {
 }
 
 impl Operand {
+    pub fn as_str(&self) -> &str {
+        let (Self::Parameter(text) | Self::Literal(text)) = self;
+        text
+    }
+
     fn from_feed(value: &RawValue) -> serde_json::Result<Self> {
         #[derive(Deserialize)]
         struct InvalidText {
@@ -59,29 +64,29 @@ impl Operand {
 
 /// A row of the source, with the columns that its table had at the time.
 pub struct Row<'r> {
-    values: Vec<(&'r str, Operand)>,
+    columns: Vec<&'r str>,
+    pub values: Vec<Operand>,
     pub key: Vec<Operand>,
 }
 
 impl<'r> Row<'r> {
     pub fn new(table: &Table, values: impl Iterator<Item = (&'r str, Operand)>) -> Result<Self> {
-        let values = Vec::from_iter(values.filter(|(column, _)| !table.is_generated(column)));
+        let (columns, values): (Vec<_>, Vec<_>) = values.filter(|(column, _)| !table.is_generated(column)).unzip();
         let mut key = Vec::new();
         for column in &table.key {
-            match values.iter().find(|(name, _)| name.eq_ignore_ascii_case(column)) {
-                Some((_, value)) if !matches!(value, Operand::Parameter(json) if json == "null") => {
-                    key.push(value.clone())
-                }
+            match columns.iter().position(|name| name.eq_ignore_ascii_case(column)) {
+                Some(at) if values[at].as_str() != "null" => key.push(values[at].clone()),
                 _ => bail!(
                     "a row of the source's table {} has no value in the key column {column}",
                     table.name
                 ),
             }
         }
-        Ok(Self { values, key })
+        Ok(Self { columns, values, key })
     }
 
-    pub fn from_feed(table: &Table, values: &'r BTreeMap<String, &RawValue>) -> Result<Self> {
+    pub fn from_feed(table: &Table, values: Option<&'r BTreeMap<String, &RawValue>>) -> Result<Option<Self>> {
+        let Some(values) = values else { return Ok(None) };
         let parse = |(column, value): (&'r String, &&RawValue)| Ok((column.as_str(), Operand::from_feed(value)?));
         if let Some(column) = values.keys().find(|column| table.is_outdated(column))
             && !table.is_covered_by(&Vec::from_iter(values.keys().map(String::as_str)))
@@ -93,7 +98,7 @@ impl<'r> Row<'r> {
         }
         let kept = values.iter().filter(|(column, _)| !table.is_outdated(column));
         let values: serde_json::Result<Vec<_>> = kept.map(parse).collect();
-        Self::new(table, values?.into_iter())
+        Self::new(table, values?.into_iter()).map(Some)
     }
 
     /// Returns a number that identifies the row, and needs less memory than its key.
@@ -101,6 +106,15 @@ impl<'r> Row<'r> {
         let mut hasher = DefaultHasher::new();
         (table_index, &self.key).hash(&mut hasher);
         hasher.finish()
+    }
+
+    /// Returns the key in a form that is the same for `'a'` and `'A'` if the source does not distinguish them.
+    pub fn fold_key(&self, table: &Table) -> Vec<String> {
+        let fold = |(column, value): (&String, &Operand)| match table.nocase_key.contains(column) {
+            true => value.as_str().to_ascii_lowercase(),
+            false => value.as_str().to_owned(),
+        };
+        table.key.iter().zip(&self.key).map(fold).collect()
     }
 }
 
@@ -113,9 +127,25 @@ pub enum Action {
     InsertIfMissing,
     /// Overwrites the target's row if the key exists.
     Upsert,
-    /// Overwrites the row that has another key. Fails if that row is missing.
-    Move,
+    /// Overwrites the row that has all of the previous values. Fails if there is no such row.
+    UpdateExact,
+    /// Like `UpdateExact`, but does nothing if there is no such row.
+    UpdateIfExact,
+    /// Deletes the row with this key, if it exists.
     Delete,
+    /// Deletes the row that has all of the values. Fails if there is no such row.
+    DeleteExact,
+}
+
+impl Action {
+    /// Returns how a copy stores a row whose key may belong to another row in the target.
+    pub fn for_copy(selection: &Selection) -> Self {
+        if selection.overwrites {
+            Self::Upsert
+        } else {
+            Self::InsertIfMissing
+        }
+    }
 }
 
 /// The SQL that surrounds the rows of a statement.
@@ -147,7 +177,11 @@ impl Change {
     }
 
     fn shares_statement(&self, next: &Self) -> bool {
-        Rc::ptr_eq(&self.template, &next.template) && self.template.action != Action::Move
+        let has_one_row = matches!(
+            self.template.action,
+            Action::UpdateExact | Action::UpdateIfExact | Action::DeleteExact
+        );
+        Rc::ptr_eq(&self.template, &next.template) && !has_one_row
     }
 
     fn push_tuple<'v>(&mut self, values: impl Iterator<Item = &'v Operand>) {
@@ -186,29 +220,34 @@ impl<'s> ChangeBuilder<'s> {
         }
     }
 
-    /// `key` selects the target's row for [`Action::Move`] and [`Action::Delete`].
-    pub fn build(&mut self, table_index: usize, action: Action, row: &Row<'_>, key: &[Operand]) -> Change {
+    /// Only [`Action::UpdateExact`] and [`Action::UpdateIfExact`] use the row's `previous` values.
+    pub fn build(&mut self, table_index: usize, action: Action, row: &Row<'_>, previous: &[Operand]) -> Change {
         let mut change = Change {
             template: self.find_template(table_index, action, row),
             sql: String::new(),
             parameters: String::new(),
             parameter_count: 0,
         };
-        if action != Action::Delete {
-            change.push_tuple(self.source_name.iter().chain(row.values.iter().map(|(_, value)| value)));
-        }
-        if action == Action::Move {
-            let table = &self.selection.tables[table_index];
-            change.sql += &format!(" WHERE ({}) = ", join_names(self.selection.target_key(table)));
-        }
-        if matches!(action, Action::Move | Action::Delete) {
-            change.push_tuple(self.source_name.iter().chain(key));
+        let values = if action == Action::Delete {
+            &row.key
+        } else {
+            &row.values
+        };
+        change.push_tuple(self.source_name.iter().chain(values));
+        if matches!(action, Action::UpdateExact | Action::UpdateIfExact) {
+            change.sql += &format!(" WHERE ({}) IS ", self.format_columns(row));
+            change.push_tuple(self.source_name.iter().chain(previous));
         }
         change
     }
 
+    fn format_columns(&self, row: &Row<'_>) -> String {
+        let source_column = self.selection.source_column.iter().map(|(column, _)| column.as_str());
+        join_names(source_column.chain(row.columns.iter().copied()))
+    }
+
     fn find_template(&mut self, table_index: usize, action: Action, row: &Row<'_>) -> Rc<Template> {
-        let columns = || row.values.iter().map(|(column, _)| *column);
+        let columns = || row.columns.iter().copied();
         let is_match = |it: &&Rc<Template>| {
             it.table_index == table_index && it.action == action && it.columns.iter().eq(columns())
         };
@@ -218,8 +257,7 @@ impl<'s> ChangeBuilder<'s> {
         let table = &self.selection.tables[table_index];
         let name = quote_identifier(&table.name);
         let key = join_names(self.selection.target_key(table));
-        let source_column = self.selection.source_column.iter().map(|(column, _)| column.as_str());
-        let all = join_names(source_column.chain(columns()));
+        let all = self.format_columns(row);
         let insert = format!("INSERT INTO {name}({all}) VALUES");
         let (head, tail) = match action {
             // A plain INSERT would follow the table's ON CONFLICT REPLACE. The statement's row count finds a conflict.
@@ -233,7 +271,8 @@ impl<'s> ChangeBuilder<'s> {
                 let assignments = Vec::from_iter(assigned.into_iter().map(assign)).join(", ");
                 (insert, format!(" ON CONFLICT({key}) DO UPDATE SET {assignments}"))
             }
-            Action::Move => (format!("UPDATE {name} SET ({all}) = "), String::new()),
+            Action::UpdateExact | Action::UpdateIfExact => (format!("UPDATE {name} SET ({all}) = "), String::new()),
+            Action::DeleteExact => (format!("DELETE FROM {name} WHERE ({all}) IS "), String::new()),
             // Without the SELECT, SQLite would scan the table for a key with several columns.
             Action::Delete => (
                 format!("DELETE FROM {name} WHERE ({key}) IN (SELECT * FROM (VALUES"),
@@ -275,8 +314,8 @@ pub fn combine(changes: &[Change]) -> impl Iterator<Item = Statement> {
         let parameters = String::from_iter(rows.iter().map(|row| row.parameters.as_str()));
         // A trigger or a constraint of the target could otherwise ignore a row.
         let condition = match action {
-            Action::Insert | Action::Upsert | Action::Move => format!(r#","rows":{}"#, rows.len()),
-            Action::InsertIfMissing | Action::Delete => String::new(),
+            Action::InsertIfMissing | Action::UpdateIfExact | Action::Delete => String::new(),
+            _ => format!(r#","rows":{}"#, rows.len()),
         };
         let sql = json!(format!("{head}{tuples}{tail}"));
         Statement {

@@ -1,13 +1,12 @@
 //! Selects the source's tables, and makes sure that the target can hold their rows exactly.
 
-use anyhow::{Result, anyhow, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use serde_json::{Value, json};
 
-use crate::client::{OutgoingRequest, Upload};
 use crate::report::print_notice;
 use crate::sync::arguments::SyncArguments;
-use crate::sync::cluster::{Cluster, SqlResponse};
-use crate::syntax::{quote_identifier, quote_literal};
+use crate::sync::cluster::{Cluster, Retryable};
+use crate::syntax::{list_changed_names, quote_identifier, quote_literal};
 
 /// The target's table of positions. See [`crate::sync::target`] for its columns.
 pub const POSITION_TABLE: &str = "quorlite_sync";
@@ -22,6 +21,7 @@ pub struct Selection {
     /// The column that identifies the source in the target's tables, and its value.
     pub source_column: Option<(String, String)>,
     pub keeps_deleted_rows: bool,
+    pub overwrites: bool,
 }
 
 /// A table of the source.
@@ -29,6 +29,8 @@ pub struct Table {
     pub name: String,
     /// The columns of the primary key.
     pub key: Vec<String>,
+    /// The columns of the primary key that ignore case.
+    pub nocase_key: Vec<String>,
     columns: Vec<Column>,
     /// The names of the columns that the table has in the target.
     target_columns: Vec<String>,
@@ -43,16 +45,25 @@ struct Column {
 impl Table {
     /// Returns `None` if the table does not exist.
     fn load(cluster: &Cluster, name: &str) -> Result<Option<Self>> {
-        let sql = r#"SELECT name, type, hidden, pk FROM pragma_table_xinfo(NAME) ORDER BY cid"#;
-        let rows = cluster.query(sql.replace("NAME", &quote_literal(name)))?;
-        let rows =
-            rows.map_err(|error| anyhow!("could not look up the table {name}: {error}; check the user's grants"))?;
+        let literal = quote_literal(name);
+        let key_index = format!("(SELECT name FROM pragma_index_list({literal}) WHERE origin = 'pk')");
+        // An INTEGER key with an index is not the rowid, and can contain text. The target's key must not be one either.
+        let rows = cluster.query_if_permitted(&format!(
+            "SELECT name, iif(upper(type) = 'INTEGER' AND pk AND max(pk) OVER () = 1 AND {key_index} NOTNULL, 'INT', type), \
+             hidden, pk FROM pragma_table_xinfo({literal}) ORDER BY cid"
+        ))?;
+        let rows = rows.with_context(|| format!("could not look up the table {name}; check the user's grants"))?;
+        // A restricted user cannot look up collations. Keys that differ in case then count as different.
+        let select_nocase =
+            format!("SELECT name FROM pragma_index_xinfo({key_index}) WHERE key AND upper(coll) = 'NOCASE'");
+        let nocase_key = cluster.query_if_permitted(&select_nocase)?.unwrap_or_default();
         let mut key = Vec::from_iter(rows.iter().filter(|row| row[3] != 0));
         key.sort_by_key(|row| row[3].as_u64());
         // ANY keeps values only in a STRICT table. A restricted user cannot look that up.
         let is_any = |row: &Vec<Value>| to_text(&row[1]).eq_ignore_ascii_case("any");
-        let select_strict = format!("SELECT strict FROM pragma_table_list({})", quote_literal(name));
-        let is_strict = rows.iter().any(is_any) && cluster.query(select_strict)? != Ok(vec![vec![json!(0)]]);
+        let select_strict = format!("SELECT strict FROM pragma_table_list({literal})");
+        let is_strict =
+            rows.iter().any(is_any) && cluster.query_if_permitted(&select_strict)? != Some(vec![vec![json!(0)]]);
         let to_column = |row: &Vec<Value>| Column {
             name: to_text(&row[0]),
             declared_type: if is_strict && is_any(row) {
@@ -65,9 +76,15 @@ impl Table {
         Ok((!rows.is_empty()).then(|| Self {
             name: name.to_owned(),
             key: key.into_iter().map(|row| to_text(&row[0])).collect(),
+            nocase_key: nocase_key.iter().map(|row| to_text(&row[0])).collect(),
             columns: rows.iter().map(to_column).collect(),
             target_columns: rows.iter().map(|row| to_text(&row[0])).collect(),
         }))
+    }
+
+    /// Returns whether a comma-separated list can contain the table's name.
+    pub fn can_be_listed(&self) -> bool {
+        !self.name.contains(',') && self.name.trim() == self.name
     }
 
     pub fn is_generated(&self, column: &str) -> bool {
@@ -166,13 +183,14 @@ pub fn select(arguments: &SyncArguments, source: &Cluster) -> Result<Selection> 
         ignored: None,
         source_column: arguments.source_column.clone().zip(arguments.source_name.clone()),
         keeps_deleted_rows: arguments.no_deletes,
+        overwrites: arguments.overwrite,
     };
     let mut names = Vec::from_iter(arguments.tables.iter().map(|name| name.trim().to_owned()));
     if names.is_empty() {
-        let rows =
-            source.query("SELECT name, type FROM pragma_table_list WHERE name NOT GLOB 'sqlite_*' ORDER BY 1")?;
+        let rows = source
+            .query_if_permitted("SELECT name, type FROM pragma_table_list WHERE name NOT GLOB 'sqlite_*' ORDER BY 1")?;
         let ignored = selection.ignored.insert(Vec::new());
-        for row in rows.map_err(|error| anyhow!("could not list the source's tables: {error}; use --tables"))? {
+        for row in rows.context("the source's user is not permitted to list the tables; use --tables")? {
             let name = to_text(&row[0]);
             match row[1].as_str() {
                 // Each cluster has its own history of migrations.
@@ -194,9 +212,11 @@ pub fn select(arguments: &SyncArguments, source: &Cluster) -> Result<Selection> 
             "the table {name} is listed twice"
         );
         let Some(table) = Table::load(source, &name)? else {
-            bail!("the source has no table {name}");
+            bail!(
+                "the source has no table {name}; if the name contains a comma, sync all tables instead of using --tables"
+            );
         };
-        let plan = source.require_rows(&format!(
+        let plan = source.query(&format!(
             "EXPLAIN QUERY PLAN SELECT * FROM {} AS t",
             quote_identifier(&name)
         ))?;
@@ -247,42 +267,28 @@ pub fn prepare_target(selection: &mut Selection, target: &Cluster) -> Result<()>
         return Ok(());
     }
     let statements = [missing.as_slice(), &position_resets].concat();
-    let request = OutgoingRequest::post("db/execute?transaction", Upload::json(json!(statements).to_string()));
-    let mut response: SqlResponse<Value> = target
-        .fetch(&request)?
-        .parse()
-        .map_err(|error| target.classify(error))?;
-    match (response.error, response.results.pop().and_then(|result| result.error)) {
-        (Some(error), _) if !error.starts_with("permission denied") => Err(target.unavailable(&error)),
-        (Some(error), _) | (_, Some(error)) => {
+    match target.execute(json!(statements).to_string()) {
+        Err(error) if !error.is::<Retryable>() => {
             bail!(
                 "could not create the target's tables: {error}; have an administrator run: {};",
                 missing.join("; ")
             )
         }
-        (None, None) => Ok(()),
+        outcome => outcome.map(drop),
     }
 }
 
 /// Fails if a trigger writes a synced table. The source's triggers have already run, and their rows are synced too.
 fn check_triggers(selection: &Selection, target: &Cluster) -> Result<()> {
     // A restricted user cannot see the triggers.
-    let triggers = target.query("SELECT name, sql FROM sqlite_schema WHERE type = 'trigger'")?;
+    let triggers = target.query_if_permitted("SELECT name, sql FROM sqlite_schema WHERE type = 'trigger'")?;
     for row in triggers.unwrap_or_default() {
-        let sql = to_text(&row[1]);
-        let tokens = Vec::from_iter(sql_syntax::tokenize(&sql));
-        for window in tokens.windows(4) {
-            let is_keyword = |at: usize, keywords: &[&str]| sql_syntax::is_one_of(window[at], keywords);
-            let is_written = is_keyword(2, &["INTO", "UPDATE"])
-                || is_keyword(1, &["DELETE"]) && is_keyword(2, &["FROM"])
-                || is_keyword(0, &["UPDATE"]) && is_keyword(1, &["OR"]);
-            let name = sql_syntax::unescape_name(window[3]);
-            if is_written && selection.find_table(&name).is_some() {
-                bail!(
-                    "the target's trigger {} writes the synced table {name}; drop the trigger",
-                    to_text(&row[0])
-                );
-            }
+        for name in list_changed_names(&to_text(&row[1])) {
+            let trigger = to_text(&row[0]);
+            ensure!(
+                selection.find_table(&name).is_none(),
+                "the target's trigger {trigger} writes the synced table {name}; drop the trigger"
+            );
         }
     }
     Ok(())

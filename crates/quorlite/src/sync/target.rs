@@ -7,7 +7,7 @@
 //! | `position` | The ID of the last of the source's writes that has been applied completely |
 //! | `needs_copy` | Whether the feed alone cannot bring the table up to date |
 //! | `applied_changes` | How many of the table's changes have been applied from the next write, which is too large for one request |
-//! | `row_count` | How many rows the sync has stored. If the table has another number, someone else writes it too. |
+//! | `row_count` | How many rows the sync has stored. If the table has another number, someone else writes it too. NULL after a copy has kept rows. |
 //! | `write_id` | Differs after every write, which requires the previous value |
 
 use std::time::{Duration, Instant};
@@ -16,9 +16,8 @@ use anyhow::{Result, anyhow};
 use ring::rand::SystemRandom;
 use serde_json::{Value, json};
 
-use crate::client::{OutgoingRequest, RequestTimeout, Upload};
 use crate::report::print_notice;
-use crate::sync::cluster::{Cluster, Retryable, SqlResponse};
+use crate::sync::cluster::{Cluster, Retryable};
 use crate::sync::feed::Position;
 use crate::sync::statements::{Action, Change, ChangeBuilder, Operand, Row, Statement, combine};
 use crate::sync::tables::Selection;
@@ -29,9 +28,6 @@ const BATCH_DELAY: Duration = Duration::from_millis(100);
 
 /// How often a position is stored while no row changes. Otherwise, the source's retention would overtake it.
 const IDLE_INTERVAL: Duration = Duration::from_secs(3600);
-
-/// Enough for a write of the default size at 64 kbit/s.
-const WRITE_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// How often a write of a copy is sent before the whole copy starts again.
 const COPY_ATTEMPTS_MAX: u32 = 8;
@@ -48,6 +44,8 @@ struct Progress {
 pub struct TableProgress {
     pub applied_changes: u64,
     pub row_count: i64,
+    /// Whether a row of the target may be another one than the source's row with the same key.
+    pub has_kept_rows: bool,
 }
 
 /// The target, and the changes that it has not received yet.
@@ -110,6 +108,7 @@ impl<'a> TargetWriter<'a> {
             target.progress.tables.push(TableProgress {
                 applied_changes: row["applied_changes"].as_u64().unwrap_or(0),
                 row_count: row["row_count"].as_i64().unwrap_or(0),
+                has_kept_rows: !row.is_null() && row["row_count"].is_null(),
             });
             target.write_ids.push(row["write_id"].as_str().map(str::to_owned));
         }
@@ -124,7 +123,7 @@ impl<'a> TargetWriter<'a> {
         const COLUMNS: [&str; 5] = ["position", "needs_copy", "applied_changes", "row_count", "write_id"];
         let (columns, source) = (COLUMNS.join(", "), quote_literal(&self.source_name));
         let sql = format!("SELECT table_name, {columns} FROM quorlite_sync WHERE source = {source}");
-        let rows = self.cluster.require_rows(&sql)?;
+        let rows = self.cluster.query(&sql)?;
         let find = |name: &str| {
             let row = rows.iter().find(|row| row[0] == name.to_ascii_lowercase())?;
             Some(Value::from_iter(COLUMNS.into_iter().zip(row[1..].iter().cloned())))
@@ -141,9 +140,9 @@ impl<'a> TargetWriter<'a> {
         &self.progress.position
     }
 
-    /// Returns whether the target has a position for the table, or for no table at all.
+    /// Returns whether the target has a position for the table.
     pub fn has_history(&self, index: usize) -> bool {
-        self.write_ids[index].is_some() || self.write_ids.iter().all(Option::is_none)
+        self.write_ids[index].is_some()
     }
 
     pub fn needs_copy(&self) -> bool {
@@ -161,8 +160,8 @@ impl<'a> TargetWriter<'a> {
     }
 
     /// Adds a change, and first sends earlier changes if the request would be too large.
-    pub fn push(&mut self, table_index: usize, action: Action, row: &Row<'_>, key: &[Operand]) -> Result<()> {
-        let change = self.builder.build(table_index, action, row, key);
+    pub fn push(&mut self, table_index: usize, action: Action, row: &Row<'_>, previous: &[Operand]) -> Result<()> {
+        let change = self.builder.build(table_index, action, row, previous);
         let bytes = change.estimate_bytes(self.changes.last());
         if self.bytes + bytes > self.bytes_max {
             self.send_complete_writes()?;
@@ -203,7 +202,12 @@ impl<'a> TargetWriter<'a> {
     }
 
     /// Stores the rest of a copy, which has the content of the source at `position`.
-    pub fn finish_copy(&mut self, position: Position) -> Result<()> {
+    pub fn finish_copy(&mut self, position: Position, row_counts: &[i64]) -> Result<()> {
+        self.send(self.changes.len(), &self.progress.clone())?;
+        for (index, table) in self.progress.tables.iter_mut().enumerate() {
+            table.row_count = row_counts[index];
+            table.has_kept_rows = self.kept_counts[index] > 0;
+        }
         self.progress.needs_copy = false;
         self.complete_write(position);
         self.send_complete_writes()
@@ -212,33 +216,9 @@ impl<'a> TargetWriter<'a> {
     /// Stores the complete writes, and that a copy must follow them. The sync must then start again.
     pub fn request_copy(&mut self) -> Result<()> {
         self.send_complete_writes()?;
-        let statements = self
-            .selection
-            .tables
-            .iter()
-            .zip(&self.write_ids)
-            .map(|(table, write_id)| {
-                json!([
-                    format!(
-                        "UPDATE quorlite_sync SET needs_copy = 1 WHERE {} AND write_id = ?",
-                        self.format_row_filter(&table.name)
-                    ),
-                    write_id
-                ])
-            });
-        self.execute(Value::from_iter(statements).to_string()).map(drop)
-    }
-
-    fn format_row_filter(&self, table: &str) -> String {
-        format!("(source, table_name) = ({})", self.format_row_key(table))
-    }
-
-    fn format_row_key(&self, table: &str) -> String {
-        format!(
-            "{}, {}",
-            quote_literal(&self.source_name),
-            quote_literal(&table.to_ascii_lowercase())
-        )
+        let sql = "UPDATE quorlite_sync SET needs_copy = 1 WHERE source = ? AND write_id = ?";
+        let statements = self.write_ids.iter().map(|id| json!([sql, self.source_name, id]));
+        self.cluster.execute(Value::from_iter(statements).to_string()).map(drop)
     }
 
     /// Stores the first `count` changes, which lead to `progress`.
@@ -284,16 +264,16 @@ impl<'a> TargetWriter<'a> {
                 json!(progress.position.id),
                 json!(progress.needs_copy),
                 json!(state.applied_changes),
-                json!(state.row_count),
+                json!((!state.has_kept_rows).then_some(state.row_count)),
                 json!(write_id),
             ];
+            let [source, table] = [&self.source_name, &table.name.to_ascii_lowercase()].map(|name| quote_literal(name));
             let sql = if let Some(previous_id) = previous_id {
                 parameters.push(json!(previous_id));
-                let filter = self.format_row_filter(&table.name);
-                format!("UPDATE quorlite_sync SET ({COLUMNS}) = ({VALUES}) WHERE {filter} AND write_id = ?")
+                let filter = format!("(source, table_name, write_id) = ({source}, {table}, ?)");
+                format!("UPDATE quorlite_sync SET ({COLUMNS}) = ({VALUES}) WHERE {filter}")
             } else {
-                let key = self.format_row_key(&table.name);
-                format!("INSERT INTO quorlite_sync(source, table_name, {COLUMNS}) VALUES({key}, {VALUES})")
+                format!("INSERT INTO quorlite_sync(source, table_name, {COLUMNS}) VALUES({source}, {table}, {VALUES})")
             };
             statements.push(Statement {
                 json: json!({"sql": sql, "params": parameters, "rows": 1}).to_string(),
@@ -303,12 +283,12 @@ impl<'a> TargetWriter<'a> {
         statements
     }
 
-    /// Like [`Self::execute`] for the write `write_id`, but finds out whether a failed write has taken effect. Returns no
+    /// Like [`Cluster::execute`] for the write `write_id`, but finds out whether a failed write has taken effect. Returns no
     /// counts in that case.
     fn execute_once(&self, body: &bytes::Bytes, write_id: &str, is_copying: bool) -> Result<Vec<u64>> {
         let mut attempt = 0;
         loop {
-            let error = match self.execute(body.clone()) {
+            let error = match self.cluster.execute(body.clone()) {
                 Ok(row_counts) => return Ok(row_counts),
                 Err(error) => error,
             };
@@ -336,33 +316,6 @@ impl<'a> TargetWriter<'a> {
                     Retryable::Outdated("the position in quorlite_sync was changed by someone else".to_owned()).into(),
                 ),
             };
-        }
-    }
-
-    /// Runs the statements in `body` atomically, and returns how many rows each has changed.
-    fn execute(&self, body: impl Into<bytes::Bytes>) -> Result<Vec<u64>> {
-        let request = OutgoingRequest::post("db/execute?transaction", Upload::json(body));
-        let response = self
-            .cluster
-            .fetch(&request.with_timeout(RequestTimeout::Until(Instant::now() + WRITE_TIMEOUT)))?;
-        let response: SqlResponse<Value> = response.parse().map_err(|error| self.cluster.classify(error))?;
-        let statement_error = response.results.last().and_then(|result| result.error.as_deref());
-        let hint = "the target was not changed";
-        match (response.error.as_deref(), response.code.as_deref(), statement_error) {
-            (None, _, None) => Ok(response.results.iter().map(|result| result.rows_affected).collect()),
-            (_, Some("condition_failed"), _) => Err(anyhow!(
-                "the target already has an inserted key, has ignored a row, or is missing a row whose key has changed; {hint}. \
-                 If the source reuses IDs, or sources share the table without --source-column, change or delete the \
-                 target's row. To keep that row instead of the source's, run once with --copy"
-            )),
-            (Some(error), ..) if error.starts_with("permission denied") => Err(anyhow!("target: {error}")),
-            (Some(error), ..)
-                if error == "execute timeout" || error.contains("smaller writes, or give the nodes more memory") =>
-            {
-                Err(Retryable::TooLarge(format!("target: {error}")).into())
-            }
-            (Some(error), ..) => Err(self.cluster.unavailable(error)),
-            (None, _, Some(error)) => Err(anyhow!("target: {error}; {hint}")),
         }
     }
 }

@@ -62,3 +62,22 @@ fn postgresql_transaction_control_is_translated() {
         assert_eq!(to_sqlite_syntax(statement), statement);
     }
 }
+
+#[test]
+fn changed_names_omit_the_tables_that_are_only_read() {
+    for (sql, names) in [
+        ("INSERT OR IGNORE INTO main.a SELECT * FROM b JOIN c ON c.x", "a"),
+        (r#"UPDATE OR FAIL "a""b" SET x = 1 FROM c"#, "a\"b"),
+        (r#"DELETE FROM ["a"] WHERE x IN (SELECT x FROM b)"#, "\"a\""),
+        ("CREATE TABLE IF NOT EXISTS main.a(x REFERENCES b)", "a"),
+        ("DROP INDEX IF EXISTS i", "i"),
+        ("ALTER TABLE a RENAME TO b", "a b"),
+        ("INSERT INTO if DEFAULT VALUES", "if"),
+        (
+            "CREATE TRIGGER t AFTER DELETE ON a BEGIN REPLACE INTO b SELECT * FROM a; DELETE FROM c; END",
+            "b c",
+        ),
+    ] {
+        assert_eq!(list_changed_names(sql).join(" "), names, "{sql}");
+    }
+}

@@ -187,6 +187,142 @@ fn copy_keeps_the_backlog_and_does_not_overwrite_the_earlier_row_of_a_reused_id(
 }
 
 #[test]
+fn later_changes_do_not_overwrite_a_row_that_a_copy_has_kept() {
+    for change in [
+        "UPDATE t SET v = 'new' WHERE id = 1",
+        "REPLACE INTO t VALUES(1, 'new')",
+        "BEGIN; DELETE FROM t WHERE id = 1; INSERT INTO t VALUES(4, 'd'), (1, 'new'); COMMIT",
+        "UPDATE t SET id = 9, v = 'new' WHERE id = 1",
+    ] {
+        let pair =
+            Pair::with_source("CREATE TABLE t(id INTEGER PRIMARY KEY, v); INSERT INTO t VALUES(1, 'old'), (2, NULL)");
+        pair.sync(AS_DEVICE);
+        pair.source.execute("DELETE FROM t WHERE id = 1");
+        pair.source.execute("INSERT INTO t VALUES(1, 'reused')");
+        assert!(pair.sync(&format!("{AS_DEVICE} --copy")).contains("but kept"));
+
+        pair.source
+            .execute("UPDATE t SET v = 'b' WHERE id = 2; INSERT INTO t VALUES(3, 'c')");
+        pair.source
+            .execute("BEGIN; DELETE FROM t WHERE id > 1; INSERT INTO t VALUES(2, 'B'), (3, 'C'); COMMIT");
+        pair.sync(AS_DEVICE);
+        assert_eq!(pair.list_target("v"), "old B C");
+
+        pair.source.execute(change);
+        pair.assert_stops(AS_DEVICE, "has other values");
+        assert_eq!(pair.list_target("v"), "old B C", "{change}");
+        pair.sync(&format!("{AS_DEVICE} --copy"));
+        assert!(pair.list_target("v").starts_with("old B C"), "{change}");
+        pair.sync(&format!("{AS_DEVICE} --copy --overwrite"));
+        assert!(pair.list_target("v").contains("new"), "{change}");
+    }
+}
+
+#[test]
+fn mirror_does_not_change_or_delete_a_kept_row_of_another_source() {
+    for change in ["UPDATE t SET v = 'new'", "DELETE FROM t"] {
+        let create = "CREATE TABLE t(id INTEGER PRIMARY KEY, v)";
+        let pair = Pair::with_source(&format!("{create}; INSERT INTO t VALUES(1, 'a'), (2, 'b')"));
+        pair.target
+            .execute(&format!("{create}; INSERT INTO t VALUES(1, 'other')"));
+        pair.sync("");
+        // Both tables now have the same number of rows.
+        pair.sync("--copy");
+        pair.source.execute("DELETE FROM t WHERE id = 2");
+        pair.sync("");
+        pair.source.execute(change);
+        pair.assert_stops("", "has other values");
+        assert_eq!(pair.list_target("v"), "other");
+    }
+}
+
+#[test]
+fn message_for_rows_that_have_come_back_leads_to_a_working_sync() {
+    let insert = "INSERT INTO t VALUES(1, 'a')";
+    let pair = Pair::with_source(&format!("CREATE TABLE t(id INTEGER PRIMARY KEY, v); {insert}"));
+    pair.sync(AS_DEVICE);
+    pair.source.execute("DELETE FROM t");
+    pair.source.execute(insert);
+    pair.assert_stops(
+        AS_DEVICE,
+        "If quorlite undo has brought deleted rows back, run this command once with --copy.",
+    );
+    pair.sync(&format!("{AS_DEVICE} --copy"));
+    pair.source
+        .execute("UPDATE t SET v = 'A'; INSERT INTO t VALUES(2, 'b')");
+    pair.sync(AS_DEVICE);
+    assert_eq!(pair.list_target("v"), "A b");
+}
+
+#[test]
+fn integer_key_that_is_not_the_rowid_can_contain_text() {
+    let pair = Pair::with_source(
+        "CREATE TABLE t(id INTEGER PRIMARY KEY, v) WITHOUT ROWID; INSERT INTO t VALUES('a', 1), (2, 2);
+         CREATE TABLE u(id INTEGER PRIMARY KEY DESC); INSERT INTO u VALUES('a'); CREATE TABLE w(id INTEGER PRIMARY KEY)",
+    );
+    pair.sync("");
+    pair.source.execute("INSERT INTO t VALUES(1.5, 3), ('b', 4)");
+    pair.sync("");
+    pair.assert_same(
+        "SELECT typeof(id), * FROM t ORDER BY v; SELECT * FROM u; SELECT type FROM pragma_table_info('w')",
+    );
+}
+
+#[test]
+fn replacing_a_key_that_ignores_case_is_an_update() {
+    for (options, key) in [(AS_DEVICE, "device, id"), ("", "id")] {
+        for (suffix, collation) in [("", "NOCASE"), ("WITHOUT ROWID", "NOCASE"), ("", "BINARY")] {
+            let pair = Pair::with_source(&format!(
+                "CREATE TABLE t(id TEXT, v, PRIMARY KEY(id COLLATE NOCASE)) {suffix}; INSERT INTO t VALUES('a', 1)"
+            ));
+            pair.target.execute(&format!(
+                "CREATE TABLE t(device, id TEXT COLLATE {collation}, v, PRIMARY KEY({key}))"
+            ));
+            pair.sync(options);
+            for (rows, expected) in [("('A', 2)", "A2"), ("('a', 3), ('A', 4), ('a', 5), ('a', 6)", "a6")] {
+                pair.source.execute(&format!("REPLACE INTO t VALUES{rows}"));
+                pair.sync(options);
+                assert_eq!(pair.list_target("id || v"), expected, "{options} {suffix} {collation}");
+            }
+        }
+    }
+}
+
+#[test]
+fn table_whose_name_has_a_comma_keeps_its_backlog_in_a_copy() {
+    let pair = Pair::with_source(r#"CREATE TABLE "a,t"(id PRIMARY KEY); CREATE TABLE t(id PRIMARY KEY)"#);
+    pair.assert_stops("--tables a,t", "if the name contains a comma");
+    pair.sync(AS_DEVICE);
+    pair.source
+        .execute(r#"INSERT INTO "a,t" VALUES(1); INSERT INTO t VALUES(2)"#);
+    pair.source.execute(r#"DELETE FROM "a,t"; DELETE FROM t"#);
+    pair.sync(&format!("{AS_DEVICE} --copy"));
+    assert_eq!(
+        pair.target
+            .execute(r#"SELECT id FROM "a,t" UNION ALL SELECT id FROM t"#),
+        "id\n1\n2\n"
+    );
+}
+
+#[test]
+fn sync_stops_if_the_triggers_of_the_target_cannot_be_read() {
+    let create = "CREATE TABLE t(id INTEGER PRIMARY KEY, v)";
+    let pair = Pair::with_source(create);
+    pair.target.execute(&format!(
+        "{create}; CREATE TRIGGER a AFTER INSERT ON t BEGIN UPDATE t SET v = 'Muller'; END"
+    ));
+    // The trigger of a database from another program need not be valid UTF-8.
+    let file = pair.target.path("backup.db");
+    pair.target.execute(&format!(".backup {file}"));
+    let mut bytes = std::fs::read(&file).unwrap();
+    let at = bytes.windows(6).position(|text| text == b"Muller").unwrap();
+    bytes[at + 1] = 0xfc;
+    std::fs::write(&file, bytes).unwrap();
+    pair.target.execute(&format!(".restore {file}"));
+    pair.assert_stops("", "UTF-8");
+}
+
+#[test]
 fn mirror_survives_a_renamed_column_in_its_backlog() {
     let pair = Pair::with_source("CREATE TABLE t(id INTEGER PRIMARY KEY, old)");
     pair.sync("");
