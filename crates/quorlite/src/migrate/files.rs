@@ -70,7 +70,6 @@ pub fn read_migrations(directory: &Path) -> anyhow::Result<Vec<Migration>> {
         let text = text::decode(&bytes).with_context(|| path.display().to_string())?;
         let text = text.replace("\r\n", "\n");
         let windows_text = text.replace('\n', "\r\n");
-        let hash = |parts: &[&[u8]]| hex::encode(digest(&SHA256, &parts.concat()));
         let mark = "\u{feff}".as_bytes();
         migrations.push(Migration {
             name,
@@ -92,6 +91,10 @@ pub fn read_migrations(directory: &Path) -> anyhow::Result<Vec<Migration>> {
         directory.display()
     );
     Ok(migrations)
+}
+
+fn hash(parts: &[&[u8]]) -> String {
+    hex::encode(digest(&SHA256, &parts.concat()))
 }
 
 fn list_journal_entries(directory: &Path, journal: &Path) -> anyhow::Result<Vec<(String, PathBuf)>> {
@@ -172,7 +175,15 @@ fn check_ignored_file(path: &Path, file_name: &str) -> anyhow::Result<()> {
 impl Migration {
     /// Returns whether `checksum` was recorded for this content, whatever its line ends and byte order mark were.
     pub fn has_checksum(&self, checksum: &str) -> bool {
-        self.checksum == checksum || self.earlier_checksums.iter().any(|earlier| earlier == checksum)
+        // A file that one database has recorded as empty needs a comment before it can be applied to another one.
+        let is_for_empty_file = || {
+            ["", "\n", "\r\n"]
+                .iter()
+                .any(|text| hash(&[text.as_bytes()]) == checksum)
+        };
+        self.checksum == checksum
+            || self.earlier_checksums.iter().any(|earlier| earlier == checksum)
+            || sql_syntax::tokenize(&self.text).is_at_end() && is_for_empty_file()
     }
 
     /// Returns the statements to execute, each with its line number. Omits BEGIN, COMMIT and `PRAGMA foreign_keys`,
@@ -180,13 +191,17 @@ impl Migration {
     ///
     /// # Errors
     ///
-    /// Fails if the file is malformed, or contains a down migration, a ROLLBACK or a savepoint statement.
+    /// Fails if the file is empty or malformed, or contains a down migration, a ROLLBACK or a savepoint statement.
     pub fn statements(&self) -> anyhow::Result<Vec<(usize, &str)>> {
         let path = self.path.display();
         let text = self.text.as_str();
         ensure!(
             self.direction == Direction::Up,
             "{path} may revert the migration with the same number; if it does, name it NAME.down.sql, and otherwise give it a number of its own"
+        );
+        ensure!(
+            !text.trim().is_empty(),
+            "{path} is empty; save its statements, or add a comment if it is meant to do nothing"
         );
         let mut scanner = ScriptScanner::default();
         let checked = scanner

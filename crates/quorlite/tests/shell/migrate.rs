@@ -195,6 +195,33 @@ fn applied_file_is_recognized_with_other_line_ends_and_under_another_name() {
 }
 
 #[test]
+fn an_empty_file_stays_pending_until_it_has_content() {
+    let node = Node::start();
+    let directory = Directory::new(&[("1_a.sql", ""), ("2_b.sql", "\u{feff}\r\n")]);
+    assert_error_contains(&directory.run(node.port, &[]), "1_a.sql is empty");
+    directory.write("1_a.sql", "CREATE TABLE t(n)");
+    assert_error_contains(&directory.run(node.port, &[]), "2_b.sql is empty");
+    directory.write("2_b.sql", "-- Nothing to do");
+    assert_eq!(
+        summarize(&directory.run(node.port, &[])),
+        ["applied 1_a", "applied 2_b"]
+    );
+
+    // A file that has been recorded as empty can get a comment, but no statement.
+    directory.write("3_c.sql", "");
+    assert_eq!(
+        summarize(&directory.run(node.port, &["--baseline", "3_c"])),
+        ["recorded 3_c"]
+    );
+    for content in ["", "-- Nothing to do"] {
+        directory.write("3_c.sql", content);
+        assert!(summarize(&directory.run(node.port, &[])).is_empty());
+    }
+    directory.write("3_c.sql", "DROP TABLE t");
+    assert_error_contains(&directory.run(node.port, &[]), "3_c.sql has changed");
+}
+
+#[test]
 fn an_invalid_file_is_rejected_before_anything_runs() {
     let node = Node::start();
     for (name, content, message) in [
@@ -440,7 +467,7 @@ fn a_dry_run_does_not_block_writes_and_ctrl_c_cancels_it() {
     // to detect whether both are still running.
     let node = Node::start_with(&["-txn-open-max", "1"]);
     let endless = Directory::new(&[("1.sql", ENDLESS_INSERT)]);
-    let probe = Directory::new(&[("1.sql", "")]);
+    let probe = Directory::new(&[("1.sql", "-- Nothing")]);
     let are_running = || probe.run(node.port, &["--dry-run"])["error"].is_string();
     let start = || endless.spawn(node.port, &["--dry-run", "--json"]);
     let mut children = [start(), start()];
