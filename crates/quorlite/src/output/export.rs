@@ -9,8 +9,12 @@
 //! | the empty string | `""` | `""` |
 //! | `7`, `7.0` and `'7'` | `7`, `7.0` and `"7"` | `7`, `7.0` and `"7"` |
 //! | `X'00FF'` | `\x00FF` | `{"$blob":"00FF"}` |
+//!
+//! A spreadsheet quotes the number `1,200.50` too, so `.import` converts it for a REAL column. In the rare case that such a
+//! column contains this text, blank lines precede the first such row. They leave the values as they are for other programs.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 
 use crate::output::notation::{is_formatted_number, is_number_type};
@@ -22,6 +26,9 @@ const NULL_FIELD: &str = r"\N";
 const BLOB_PREFIX: &str = r"\x";
 /// The only key of a JSON object that represents a BLOB.
 pub const BLOB_KEY: &str = "$blob";
+
+/// The number of blank lines that mark the formatted numbers of a column as text. One blank line is common in other files.
+pub const TEXT_MARKER_LINES: u64 = 2;
 
 /// Common placeholders for a missing number.
 pub const MISSING_VALUE_MARKERS: &[&str] = &["NA", "N/A", "n/a", "#N/A", "NULL", "null", "None", "NaN", "nan"];
@@ -54,6 +61,8 @@ pub struct ExportRenderer {
     fields: DelimitedRenderer,
     /// Whether each column is declared for numbers. `.import` converts or rejects unquoted text in such a column.
     is_number_column: Vec<bool>,
+    /// The columns whose formatted numbers have been marked as text.
+    marked_columns: BTreeSet<usize>,
 }
 
 impl ExportRenderer {
@@ -61,6 +70,7 @@ impl ExportRenderer {
         ExportRenderer {
             fields: DelimitedRenderer::new(separator),
             is_number_column: Vec::new(),
+            marked_columns: BTreeSet::new(),
         }
     }
 }
@@ -82,10 +92,16 @@ impl Renderer for ExportRenderer {
     fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
         let is_all_null = cells.iter().all(|cell| matches!(cell, CellValue::Null));
         for (at, cell) in cells.iter().enumerate() {
+            let is_number_column = self.is_number_column.get(at) == Some(&true);
+            if matches!(cell, CellValue::Text(text) if is_number_column && is_formatted_number(text))
+                && self.marked_columns.insert(at)
+            {
+                self.fields.write_blank_lines(TEXT_MARKER_LINES, out)?;
+            }
             let needs_quotes = |text: &str| {
                 // The rows of a single column must not look like a table below a title.
                 let has_separator = cells.len() == 1 && text.contains(DETECTED_SEPARATORS);
-                has_separator || self.is_number_column.get(at) == Some(&true) || is_ambiguous_unquoted(text)
+                has_separator || is_number_column || is_ambiguous_unquoted(text)
             };
             match cell {
                 CellValue::Null if is_all_null => self.fields.push_cell(NULL_FIELD),

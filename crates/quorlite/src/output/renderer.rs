@@ -99,6 +99,14 @@ impl DelimitedRenderer {
         self.line.push_str(&self.separator);
     }
 
+    /// Writes blank lines before the current line, unless `.import` cannot read the output anyway.
+    pub fn write_blank_lines(&self, count: u64, out: &mut dyn Write) -> io::Result<()> {
+        let is_importable = self.has_header && self.row_separator.trim().is_empty();
+        (0..count)
+            .filter(|_| is_importable)
+            .try_for_each(|_| out.write_all(self.row_separator.as_bytes()))
+    }
+
     pub fn finish_line(&mut self, out: &mut dyn Write) -> io::Result<()> {
         let record = self.line.strip_suffix(&self.separator).unwrap_or_default();
         write!(out, "{record}{}", self.row_separator)?;

@@ -61,7 +61,7 @@ pub const COMMANDS: &[DotCommand] = &[
     DotCommand { name: ".edit", arguments: "", help: "Edit the last statement in $EDITOR", run: edit_last_statement },
     DotCommand { name: ".events", arguments: "[COUNT]", help: "Show recent elections, membership changes, problems, backups and other events", run: activity::show_events },
     DotCommand { name: ".exit", arguments: "", help: "Exit the shell", run: exit_shell },
-    DotCommand { name: ".export", arguments: "FILE TABLE|QUERY", help: "Write rows to FILE: .csv, .tsv, .json, .jsonl or .sql", run: transfer::export_rows },
+    DotCommand { name: ".export", arguments: "FILE TABLE|QUERY", help: "Write rows to FILE: .csv, .tsv, .json, .jsonl, .md or .sql", run: transfer::export_rows },
     DotCommand { name: ".expvar", arguments: "[KEY]", help: "Show the node's counters", run: show_expvar },
     DotCommand { name: ".extensions", arguments: "", help: "Show the loaded SQLite extensions", run: show_extensions },
     DotCommand { name: ".forcewrites", arguments: "[on|off]", help: "Send all statements to /db/execute", run: configure_forcewrites },

@@ -68,8 +68,14 @@ pub fn import_file(session: &mut Session, argument: &str) -> Result<(), ClientEr
     let declared = fetch_existing_columns(session, table)?;
     let column_names = Vec::from_iter(declared.iter().map(|column| column.name.as_str()));
     let mut source = ImportFile::new(&path, options, &column_names)?;
-    for staging_table in fetch_staging_tables(session, RequestTimeout::Default)?
+    // A user who is restricted to specific tables can neither read the schema nor set a PRAGMA.
+    let staging_tables = match fetch_staging_tables(session, RequestTimeout::Default) {
+        Err(ClientError::Request(_)) => None,
+        tables => Some(tables?),
+    };
+    for staging_table in staging_tables
         .iter()
+        .flatten()
         .filter(|staging_table| staging_table.split(STAGING_TABLE_INFIX).next() == Some(table))
     {
         session.print(&staging_table_cleanup_hint(staging_table))?;
@@ -86,7 +92,8 @@ pub fn import_file(session: &mut Session, argument: &str) -> Result<(), ClientEr
         import.import_in_one_request(session, table, Some(plan.create_table_sql(table)))?
     } else if plan.rows > 0 {
         // A row may reference a row that a later INSERT of the same import adds.
-        let setup = references_itself(session, table)?.then(|| "PRAGMA defer_foreign_keys=ON".to_owned());
+        let defers_keys = staging_tables.is_some() && references_itself(session, table)?;
+        let setup = defers_keys.then(|| "PRAGMA defer_foreign_keys=ON".to_owned());
         import.import_in_one_request(session, table, setup)?
     } else {
         BatchOutcome::Inserted
@@ -188,11 +195,17 @@ fn references_itself(session: &Session, table: &str) -> Result<bool, ClientError
     Ok(!query_rows(&session.client, &query, RequestTimeout::Default, None)?.is_empty())
 }
 
-/// Prints the row count and the inferred columns. If `is_new` is true (the import creates the table), also explains why
+/// Prints the row count and the columns. If `is_new` is true (the import creates the table), also explains why
 /// any column that looks numeric is stored as TEXT.
 fn print_plan(session: &Session, plan: &ImportPlan, table: &str, is_new: bool) -> Result<(), ClientError> {
     let what = if is_new { "new table" } else { "existing table" };
-    let columns: Vec<String> = plan.inserted_columns().map(Column::definition).collect();
+    let describe = |column: &Column| match is_new {
+        true => column.definition(),
+        false => format!("{} {}", syntax::quote_identifier(&column.name), column.declared_type())
+            .trim_end()
+            .to_owned(),
+    };
+    let columns = Vec::from_iter(plan.inserted_columns().map(describe));
     session.print(&format!(
         "importing {} into the {what} {table}({})",
         format_row_count(plan.rows),

@@ -50,6 +50,10 @@ fn every_kind_of_table_can_be_imported_again() {
         ("VIRTUAL TABLE \"my table\" USING rtree(id, a, b)", "VALUES(1, 0.1, 2)"),
         ("TABLE \"my table\"(\"\")", "VALUES('7'), (NULL), ('')"),
         ("TABLE \"my table\"(a, b)", "VALUES('.5', '-.25')"),
+        (
+            "TABLE \"my table\"(a, b REAL, c INT)",
+            "VALUES(1, 9.5, 7), ('4,75', 1, 1), (2, '1,200.50', 2), (3, '4,75', '1,200')",
+        ),
         ("TABLE \"my table\"(\"a;b\")", "VALUES('x;y')"),
         ("TABLE \"my table\"(a, \"b;c;d\")", "VALUES('7', 'x;y;z')"),
         ("TABLE \"my table\"(\"\u{feff}a\", \"b\"\"\n,\t\")", "VALUES('7', 7)"),
@@ -366,4 +370,17 @@ fn dot_command_does_not_quote_a_secret() {
     let output = run_with_stdin(&mut node.shell_command(&[]), ".read https://ada:s3 cret@db1/x");
     let error = String::from_utf8(output.stderr).unwrap();
     assert!(error.contains("[redacted]@db1") && !error.contains("s3"), "{error}");
+}
+
+#[test]
+fn spreadsheet_numbers_are_imported_with_the_types_of_the_table() {
+    let node = Node::start();
+    node.execute("CREATE TABLE t(id BIGINT, price DECIMAL(9,2), note)");
+    let file = node.write_file("rows.csv", "id,price,note\r\n1,\"1,200.50\",a\r\n2,999.00,b\r\n");
+    let printed = run_script(&node, &format!(".import {file} t"));
+    assert!(
+        printed.contains("existing table t(id BIGINT, price DECIMAL(9,2), note)"),
+        "{printed}"
+    );
+    assert_eq!(node.execute("SELECT sum(price) AS n FROM t"), "n\n2199.5\n");
 }

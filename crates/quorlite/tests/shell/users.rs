@@ -11,6 +11,7 @@ fn start_node_with_authentication() -> (Node, tempfile::NamedTempFile) {
     let text = r#"[{"username": "ada", "password": "s3:cret", "perms": ["all"]},
                    {"username": "reader", "password": "r3ad", "perms": ["query"]},
                    {"username": "runtime", "password": "r3ad", "perms": ["query", "execute"], "no_schema_changes": true},
+                   {"username": "loader", "password": "r3ad", "perms": ["staff:insert"]},
                    {"username": "app", "perms": ["query"],
                     "token_hash": "b46c09677343261f0b439a472422225e3a230c9c094d6ab16762e2036b597053"},
                    {"username": "*", "perms": ["ready"]}]"#;
@@ -107,4 +108,20 @@ fn shell_authenticates_with_a_token() {
         let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         assert!(printed.ends_with(expected), "{args:?} {variable:?}: {printed}");
     }
+}
+
+#[test]
+fn a_restricted_user_can_import_into_its_table() {
+    let (node, _users) = start_node_with_authentication();
+    let run = |user: &str, line: &str| node.shell_command(&["-u", user, "--csv", "-e", line]).output().unwrap();
+    run(
+        "ada:s3:cret",
+        "CREATE TABLE staff(id INTEGER PRIMARY KEY, boss REFERENCES staff); CREATE TABLE other(id, boss)",
+    );
+    let file = node.write_file("staff.csv", "id,boss\n1,2\n2,\n");
+    let output = run("loader:r3ad", &format!(".import {file} staff"));
+    assert!(output.status.success(), "{output:?}");
+    assert!(!run("loader:r3ad", &format!(".import {file} other")).status.success());
+    let counts = "SELECT (SELECT count(*) FROM staff) AS a, (SELECT count(*) FROM other) AS b";
+    assert_eq!(run("ada:s3:cret", counts).stdout, b"a,b\n2,0\n");
 }

@@ -76,6 +76,8 @@ pub struct Column {
     pub is_skipped: bool,
     /// The decimal mark from which the numbers are converted, if they are not in SQLite's notation.
     pub decimal_mark: Option<DecimalMark>,
+    /// Whether a formatted number in quotes, such as `"1,200.50"`, is a number. `None` until that has been decided.
+    pub converts_quoted_numbers: Option<bool>,
     pub marks: MarkEvidence,
     /// The first unquoted cell that is not a number after its conversion.
     pub first_unquoted_text: Option<Example>,
@@ -119,6 +121,14 @@ impl Column {
         self.scale != Scale::Unknown
     }
 
+    /// Decides at the first formatted number in quotes whether it comes from a spreadsheet, or is an export's text.
+    pub fn detect_quoted_numbers(&mut self, field: &Field<'_>, follows_text_marker: bool) {
+        let is_undecided = self.expects_numbers && self.converts_quoted_numbers.is_none();
+        if is_undecided && matches!(field, Field::Quoted(text) if is_formatted_number(text)) {
+            self.converts_quoted_numbers = Some(!follows_text_marker);
+        }
+    }
+
     /// Replaces `field` with the value that it means in this column. `null` is the user's text for NULL.
     pub fn convert(&self, field: &mut Field<'_>, null: Option<&str>) {
         let text: &str = match field {
@@ -126,11 +136,10 @@ impl Column {
                 return *field = Field::Typed(CellValue::Null);
             }
             Field::Quoted(text) if null == Some(text) => return *field = Field::Typed(CellValue::Null),
-            // SQLite would convert such text anyway, and would take `"1.200"` for 1.2. Text such as `"4,75"` may come from
-            // an export, so it stays text unless the column is being converted.
+            // SQLite would convert a plain number anyway, and would take `"1.200"` for 1.2.
             Field::Quoted(text)
-                if self.expects_numbers
-                    && (is_plain_number(text) || self.decimal_mark.is_some() && is_formatted_number(text)) =>
+                if self.expects_numbers && is_plain_number(text)
+                    || self.converts_quoted_numbers == Some(true) && is_formatted_number(text) =>
             {
                 *field = Field::Untyped((*text).into());
                 return self.convert(field, null);

@@ -11,7 +11,7 @@ use std::path::Path;
 use common::text::{Encoding, TextReader};
 use csv::{ErrorKind, StringRecord};
 
-use crate::output::export::{is_ambiguous_unquoted, parse_unquoted_field};
+use crate::output::export::{TEXT_MARKER_LINES, is_ambiguous_unquoted, parse_unquoted_field};
 use crate::output::renderer::DETECTED_SEPARATORS;
 use crate::shell::import::field::Field;
 
@@ -54,6 +54,8 @@ pub struct Record {
     pub index: u64,
     /// The line on which the record starts.
     pub line: u64,
+    /// Whether [`TEXT_MARKER_LINES`] blank lines precede the record.
+    pub follows_text_marker: bool,
 }
 
 /// Reads records, and checks their quotes.
@@ -113,6 +115,11 @@ impl RecordReader {
             self.source.read_exact(&mut self.source_text)?;
             let line_ends = self.source_text.iter().take_while(|byte| matches!(byte, b'\r' | b'\n'));
             let blank_lines = line_ends.clone().filter(|byte| **byte == b'\n').count() as u64;
+            // After CR LF, the text starts with the line feed of the previous record.
+            self.record.follows_text_marker = match line_ends.clone().filter(|byte| **byte == b'\r').count() {
+                0 => blank_lines >= TEXT_MARKER_LINES,
+                count => count as u64 >= TEXT_MARKER_LINES,
+            };
             self.record.index = start.record();
             // The parser counts only line feeds.
             self.record.line = (start.line() + blank_lines).max(start.record() + 1);

@@ -3,7 +3,7 @@
 //! A clean file is read once. The pass is repeated if it shows that numbers must be converted, or that quotes are data.
 
 use crate::client::ClientError;
-use crate::output::notation::{DecimalMark, is_formatted_number};
+use crate::output::notation::DecimalMark;
 use crate::output::text::format_row_count;
 use crate::shell::import::column::{Column, DeclaredColumn};
 use crate::shell::import::decimal_marks::{Example, FileEvidence, Notation};
@@ -143,11 +143,14 @@ impl ImportPlan {
                 let mut column = Column::new(name, declared);
                 let chosen_mark = source.options.decimal_mark.filter(|_| column.expects_numbers);
                 column.decimal_mark = chosen_mark.or(marks.get(at).copied().flatten());
+                let may_have_numbers = column.expects_numbers || column.declared_type().is_empty();
+                column.converts_quoted_numbers = source.options.decimal_mark.map(|_| may_have_numbers);
                 plan.columns.push(column);
             }
             let Some(mut row) = row else { break };
             plan.rows += 1;
             for (column, field) in plan.columns.iter_mut().zip(&mut row.fields) {
+                column.detect_quoted_numbers(field, row.follows_text_marker);
                 column.convert(field, plan.null.as_deref());
                 column.infer_type_from_cell(field, row.line);
             }
@@ -280,9 +283,6 @@ fn check_text_in_number_column(source: &ImportFile, column: &Column) -> Result<O
                 "{text:?} is not a valid value for the {sql_type} column {name}; correct it, quote it to store it as text, or pass it as the third argument if it means NULL"
             ),
         )),
-        (None, Some(Example { line, text })) if is_formatted_number(text) => Ok(Some(format!(
-            "{text:?} on line {line} is quoted, so the {sql_type} column {name} stores it as text; to convert such numbers, add --decimal-mark point or --decimal-mark comma"
-        ))),
         (Some(Example { line, text }), _) | (None, Some(Example { line, text })) => {
             Ok(Some(format!("the {sql_type} column {name} receives text, such as {text:?} on line {line}")))
         }

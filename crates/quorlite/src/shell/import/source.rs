@@ -152,6 +152,7 @@ enum Reader {
 pub struct Row<'t> {
     pub fields: Vec<Field<'t>>,
     pub line: u64,
+    pub follows_text_marker: bool,
 }
 
 /// A sequential reader for the rows of a file.
@@ -205,8 +206,15 @@ impl RowReader {
     /// Fails with the line number if the row is malformed, or if the file cannot be read.
     pub fn next_row(&mut self, columns: &mut Vec<String>) -> Result<Option<Row<'_>>, ClientError> {
         let line = &mut self.line;
+        let mut follows_text_marker = false;
         let fields = match &mut self.reader {
-            Reader::Delimited(reader) => read_delimited_row(reader, self.header.len(), line),
+            Reader::Delimited(reader) => {
+                let has_record = reader.read_record();
+                (*line, follows_text_marker) = (reader.record.line, reader.record.follows_text_marker);
+                let reader = &**reader;
+                has_record
+                    .and_then(|has_record| has_record.then(|| check_fields(reader, self.header.len())).transpose())
+            }
             Reader::Array { file, text } => read_array_element(file, text, line)
                 .and_then(|has_row| has_row.then(|| parse_json_row(text, columns)).transpose()),
             Reader::Lines { file, text } => loop {
@@ -222,7 +230,11 @@ impl RowReader {
         };
         let line = *line;
         let fields = fields.map_err(|error| make_line_error(&self.path, line, error))?;
-        Ok(fields.map(|fields| Row { fields, line }))
+        Ok(fields.map(|fields| Row {
+            fields,
+            line,
+            follows_text_marker,
+        }))
     }
 
     /// Skips the next `count` rows.
@@ -235,19 +247,10 @@ impl RowReader {
     }
 }
 
-fn read_delimited_row<'r>(
-    reader: &'r mut RecordReader,
-    expected: usize,
-    line: &mut u64,
-) -> io::Result<Option<Vec<Field<'r>>>> {
-    let has_record = reader.read_record();
-    *line = reader.record.line;
-    if !has_record? {
-        return Ok(None);
-    }
+fn check_fields(reader: &RecordReader, expected: usize) -> io::Result<Vec<Field<'_>>> {
     let found = reader.record.fields.len();
     if found == expected {
-        return Ok(Some(reader.fields()));
+        return Ok(reader.fields());
     }
     let hint = if found > expected {
         "; quote any field that contains the separator, and remove any title above the header"

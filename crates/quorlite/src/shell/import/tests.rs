@@ -346,6 +346,12 @@ fn malformed_and_ambiguous_files_are_rejected_with_their_cause() {
         ("a;b\nx;1.234\n", "b INTEGER", "--decimal-mark"),
         ("a,b\nx,\"1.200\"\n", "b INTEGER", "--decimal-mark"),
         ("a\tb\nx\t1,200\n", "b REAL", "--decimal-mark"),
+        ("a,b\nx,\"1,200\"\n", "b REAL", "line 2: 1,200 in the column b"),
+        (
+            "a,b\nx,4.5\ny,\"4,75\"\n",
+            "b REAL",
+            "line 3: \"4,75\" is not a valid value",
+        ),
     ] {
         let error = import_csv(text, columns);
         assert!(error.contains(reason), "{text}: {error}");
@@ -366,7 +372,29 @@ fn numbers_and_booleans_are_converted_only_if_their_meaning_is_clear() {
         ("a;b\n1.200;x\n", "", "('1.200','x')"),
         ("a;b\n1,10;1,5\n1,1;x\n", "", "('1,10','1,5'),('1,1','x')"),
         ("a,b\nTRUE, 5 \nno,#N/A\n", "a BOOLEAN, b INT", "(1,5),(0,NULL)"),
-        ("a,b\n\"true\",\"4,75\"\n", "a BOOLEAN, b REAL", "('true','4,75')"),
+        ("a,b\n\"true\",\"4,75\"\n", "a BOOLEAN, b REAL", "('true',4.75)"),
+        (
+            "a,b\n\"1,200\",\"1,200.50\"\n7,9.50\n",
+            "a INT, b REAL",
+            "(1200,1200.50),(7,9.50)",
+        ),
+        (
+            "a,b\r\r\n\"1,5\",\"1,200.50\"\r\r\n",
+            "a TEXT, b REAL",
+            "('1,5',1200.50)",
+        ),
+        ("a,b\r\n\r\n1,\"1,200.50\"\r\n", "b REAL", "(1,1200.50)"),
+        // Two blank lines mark an export's text.
+        (
+            "a,b\n\n\n1,\"1,200.50\"\n2,\"4,75\"\n",
+            "b REAL",
+            "(1,'1,200.50'),(2,'4,75')",
+        ),
+        (
+            "a,b\n1,\"1,200.50\"\n\n\n2,\"3,400.25\"\n",
+            "b REAL",
+            "(1,1200.50),(2,3400.25)",
+        ),
         ("a;b\n2026-03-01;true\n", "a DATE, b JSON", "('2026-03-01','true')"),
     ] {
         assert_eq!(import_csv(text, columns), format!("(a,b) VALUES{values}"), "{text}");
@@ -392,5 +420,22 @@ fn decimal_point_between_semicolons_is_reported_if_it_could_group_thousands() {
     for (text, note_count) in [("a;b\nx;1.234\n", 1), ("a;b\nx;1.25\n", 0), ("a,b\nx,1.234\n", 0)] {
         let (_, plan) = scan_file_contents(".csv", text, None).unwrap();
         assert_eq!(plan.notes.len(), note_count, "{text}");
+    }
+}
+
+#[test]
+fn chosen_decimal_mark_converts_the_quoted_numbers_of_a_new_table() {
+    for (mark, columns, values) in [
+        (DecimalMark::Point, "a INTEGER, b TEXT", "(1200,'1,200'),(7000,'x')"),
+        (DecimalMark::Comma, "a REAL, b TEXT", "(1.200,'1,200'),(7.000,'x')"),
+    ] {
+        let options = FileOptions {
+            decimal_mark: Some(mark),
+            ..FileOptions::default()
+        };
+        let (source, plan) = scan_for_table(".csv", "a,b\n\"1,200\",\"1,200\"\n\"7,000\",x\n", options, "").unwrap();
+        let statements = build_statements(&source, &plan);
+        assert_eq!(statements[0], format!("CREATE TABLE t({columns})"));
+        assert_eq!(statements[1], format!("INSERT INTO t(a,b) VALUES{values}"));
     }
 }
