@@ -24,7 +24,7 @@ use serde::Serialize;
 use crate::arguments::{ConnectionArguments, UsageError, parse_duration};
 use crate::client::{ApiClient, ClientError};
 use crate::migrate::files::Migration;
-use crate::migrate::request::{Batch, Options, ReplyNotKept, query, text_at};
+use crate::migrate::request::{Batch, ForeignKeyCheck, NeedsComparison, Options, ReplyNotKept, query, text_at};
 
 const USAGE: &str = "quorlite migrate [OPTIONS] DIRECTORY         apply the pending migrations
        quorlite migrate status [OPTIONS] DIRECTORY  list applied and pending migrations";
@@ -77,7 +77,11 @@ pub fn main(arguments: &MigrateArguments) -> anyhow::Result<ExitCode> {
         client: ApiClient::new(arguments.connection.resolve()?)?,
         options: Options {
             timeout: arguments.timeout,
-            checks_foreign_keys: !arguments.skip_foreign_key_check,
+            foreign_key_check: match action {
+                _ if arguments.skip_foreign_key_check => ForeignKeyCheck::Skip,
+                Action::DryRun => ForeignKeyCheck::Compare,
+                _ => ForeignKeyCheck::RequireNone,
+            },
         },
         is_json: arguments.json,
         report: Report::default(),
@@ -160,7 +164,9 @@ impl Migrator {
             Action::Baseline(name) => self.record_baseline(&migrations, &history, name),
             Action::Apply | Action::DryRun if pending.is_empty() => self.print("no pending migrations"),
             Action::DryRun => self.dry_run(&pending),
-            Action::Apply => pending.into_iter().try_for_each(|migration| self.apply(migration)),
+            Action::Apply => pending
+                .into_iter()
+                .try_for_each(|migration| self.apply(migration, self.options.foreign_key_check)),
         }
     }
 
@@ -177,9 +183,9 @@ impl Migrator {
         Ok(entries.collect())
     }
 
-    fn apply(&mut self, migration: &Migration) -> anyhow::Result<()> {
+    fn apply(&mut self, migration: &Migration, check: ForeignKeyCheck) -> anyhow::Result<()> {
         let mut batch = Batch::default();
-        let positions = batch.push_migration(migration, &self.options)?;
+        let positions = batch.push_migration(migration, check)?;
         let results = match batch.send(&self.client, "transaction", &self.options) {
             Ok(results) => results,
             // Only the history shows whether all statements have succeeded.
@@ -193,6 +199,7 @@ impl Migrator {
         };
         match batch.check_results(migration, positions, &results) {
             Ok(seconds) => self.record(&migration.name, "applied", None, Some(seconds)),
+            Err(error) if error.is::<NeedsComparison>() => self.apply(migration, ForeignKeyCheck::Compare),
             Err(error) => match self.fetch_history() {
                 Ok(history) if is_applied(migration, &history)? => self.record(&migration.name, "skipped", None, None),
                 _ => bail!("{error:#}; the migration was rolled back"),

@@ -93,7 +93,7 @@ pub fn run(
     let mut positions = Vec::new();
     let mut renames = Renames::new();
     for migration in pending {
-        positions.push(batch.push_migration(migration, options)?);
+        positions.push(batch.push_migration(migration, options.foreign_key_check)?);
         for (_, statement) in migration.statements()? {
             record_new_names(statement, &mut tables, &mut renames);
         }

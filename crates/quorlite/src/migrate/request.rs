@@ -11,6 +11,9 @@
 //! A row ID does not always identify a violation, e.g. after a table rebuild. If violations remain, the request is
 //! therefore rolled back, and sent again with the statements that also compare the [missing keys](super::missing_keys).
 //!
+//! The temporary tables for these records make each node parse its whole schema again. Most files therefore start with a
+//! cheaper attempt, which only requires that there is no violation at all; see [`ForeignKeyCheck`].
+//!
 //! Source: <https://sqlite.org/lang_altertable.html#otheralter>
 
 use std::ops::Range;
@@ -38,7 +41,9 @@ const CREATE_HISTORY_TABLE: &str = "CREATE TABLE IF NOT EXISTS quorlite_migratio
 /// * `quorlite_rowids` records the `definition` of each table with violations, once before and once after the
 ///   migration. If the two definitions are equal, the table's rowids are treated as unchanged, so its violations can be
 ///   matched by rowid.
-const CREATE_VIOLATION_TABLES: [&str; 2] = [
+/// * `quorlite_affected` has the tables to check, as they were found before the migration.
+const CREATE_VIOLATION_TABLES: [&str; 3] = [
+    "CREATE TEMP TABLE quorlite_affected(name COLLATE NOCASE)",
     "CREATE TEMP TABLE quorlite_violations(child COLLATE NOCASE, parent COLLATE NOCASE, row_id, missing_key, \
      n NOT NULL)",
     "CREATE TEMP TABLE quorlite_rowids(child COLLATE NOCASE, definition)",
@@ -80,12 +85,27 @@ pub struct StatementResult {
 #[error("{0}")]
 pub struct ReplyNotKept(String);
 
+/// How a migration is checked for foreign key violations.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum ForeignKeyCheck {
+    Skip,
+    /// Fails with [`NeedsComparison`] unless the affected tables have no violations, both before and after the migration.
+    RequireNone,
+    /// Fails only for a new violation, and describes it.
+    Compare,
+}
+
+#[derive(Debug, thiserror::Error)]
+#[error("the foreign key violations must be compared")]
+pub struct NeedsComparison;
+
 /// The purpose of a statement, which determines how its error is reported.
 #[derive(Clone, Copy)]
 enum StatementPurpose {
     Bookkeeping,
     /// A statement of the migration file, at this line.
     Line(usize),
+    RequireNoViolations,
     FindViolations,
     FailOnNewViolations,
 }
@@ -134,19 +154,33 @@ impl Batch {
     /// # Errors
     ///
     /// See [`Migration::statements`].
-    pub fn push_migration(&mut self, migration: &Migration, options: &Options) -> anyhow::Result<Range<usize>> {
+    pub fn push_migration(&mut self, migration: &Migration, check: ForeignKeyCheck) -> anyhow::Result<Range<usize>> {
         let start = self.push("PRAGMA foreign_keys=OFF");
         self.push_history_row(migration);
         let statements = migration.statements()?;
-        let mut keys_before = None;
-        if options.checks_foreign_keys {
+        let affected = affected_tables::define(statements.iter().map(|(_, sql)| *sql));
+        // Only a temporary table can remember which tables a dropped index or trigger has affected.
+        let has_drop = statements
+            .iter()
+            .any(|(_, sql)| sql_syntax::begins_with(sql, &["DROP"]));
+        let (mut guard, mut keys_before) = (None, None);
+        if check == ForeignKeyCheck::RequireNone && !has_drop {
+            // A violation makes this statement insert NULL into a NOT NULL column.
+            guard = Some(format!(
+                "{affected} INSERT INTO main.quorlite_migrations(name) SELECT NULL FROM ({SELECT_VIOLATIONS})"
+            ));
+        } else if check != ForeignKeyCheck::Skip {
             self.push_with_purpose(StatementPurpose::Bookkeeping, &CREATE_VIOLATION_TABLES);
-            self.push(&affected_tables::record(statements.iter().map(|(_, sql)| *sql)));
+            self.push(&format!(
+                "{affected} INSERT INTO temp.quorlite_affected SELECT name FROM quorlite_affected"
+            ));
             keys_before = Some(self.push_violation_queries(Side::Before));
         }
+        self.push_with_purpose(StatementPurpose::RequireNoViolations, guard.as_deref().as_slice());
         for (line, sql) in statements {
             self.push_with_purpose(StatementPurpose::Line(line), &[sql]);
         }
+        self.push_with_purpose(StatementPurpose::RequireNoViolations, guard.as_deref().as_slice());
         if let Some(before) = keys_before {
             let describe = format!(
                 "SELECT sum(n) || ' more row(s) in ' || child || ' refer to a missing row in ' || parent \
@@ -255,6 +289,7 @@ impl Batch {
             let Some(error) = &results[at].error else { continue };
             match self.origins[at] {
                 StatementPurpose::Line(line) => bail!("{path}:{line}: {error}"),
+                StatementPurpose::RequireNoViolations => bail!(NeedsComparison),
                 StatementPurpose::FindViolations => bail!(
                     "{path}: could not check foreign keys: {error}; to migrate anyway, use --skip-foreign-key-check"
                 ),
@@ -276,7 +311,7 @@ impl Batch {
 /// The options that affect how a migration is executed.
 pub struct Options {
     pub timeout: Duration,
-    pub checks_foreign_keys: bool,
+    pub foreign_key_check: ForeignKeyCheck,
 }
 
 /// Runs a linearizable query and returns its rows.

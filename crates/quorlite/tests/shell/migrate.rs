@@ -335,6 +335,14 @@ fn only_the_foreign_keys_that_a_file_can_affect_are_checked() {
             "PRAGMA case_sensitive_like=ON; INSERT INTO queue VALUES(1)",
             "1 more row(s) in child",
         ),
+        (
+            "INSERT INTO queue VALUES(1); DROP TRIGGER purge",
+            "1 more row(s) in child",
+        ),
+        (
+            "INSERT INTO queue VALUES(1); ALTER TABLE queue RENAME TO q",
+            "1 more row(s) in child",
+        ),
         ("DROP INDEX by_id", r#"foreign key mismatch - "child""#),
         ("SELECT 1", r#"foreign key mismatch - "mismatched""#),
     ] {
@@ -342,6 +350,15 @@ fn only_the_foreign_keys_that_a_file_can_affect_are_checked() {
     }
     let harmless = Directory::new(&[("1.sql", r#"CREATE TABLE empty(v REFERENCES "p""q"(id))"#)]);
     assert_eq!(harmless.run(node.port, &[])["error"], Value::Null);
+}
+
+#[test]
+fn a_migration_without_violations_needs_no_temporary_table() {
+    let node = Node::start();
+    let count = "CREATE TABLE seen AS SELECT count(*) AS n FROM temp.sqlite_schema";
+    let directory = Directory::new(&[("1.sql", &format!("{PARENT_AND_CHILD} {count}"))]);
+    assert_eq!(summarize(&directory.run(node.port, &[])), ["applied 1"]);
+    assert_eq!(node.execute("SELECT n FROM seen"), "n\n0\n");
 }
 
 #[test]
