@@ -128,9 +128,9 @@ fn delete_stale_rows(
     snapshot: &mut File,
     is_own: &[bool],
 ) -> Result<Vec<u64>> {
-    let (mut keys, mut stored_keys) = (Vec::new(), Vec::new());
+    let mut keys = Vec::new();
     if !(0..is_own.len()).any(|index| is_own[index] && target.table(index).row_count > 0) {
-        return Ok(stored_keys);
+        return Ok(keys);
     }
     for_each_row(snapshot, selection, &mut |index, row| {
         keys.push(row.hash_key(index));
@@ -142,16 +142,17 @@ fn delete_stale_rows(
         format!("SELECT {key} {} AND {}", format_rows(selection, index), is_own[index])
     }));
     let (mut stored, _) = target.cluster.download(&queries)?;
+    let mut is_stored = vec![false; keys.len()];
     for_each_row(&mut stored, selection, &mut |index, row| {
-        let key = row.hash_key(index);
-        if keys.binary_search(&key).is_err() {
+        let Ok(at) = keys.binary_search(&row.hash_key(index)) else {
             return target.push(index, Action::Delete, row, &[]);
-        }
-        stored_keys.push(key);
+        };
+        is_stored[at] = true;
         Ok(())
     })?;
-    stored_keys.sort_unstable();
-    Ok(stored_keys)
+    let mut is_stored = is_stored.into_iter();
+    keys.retain(|_| is_stored.next() == Some(true));
+    Ok(keys)
 }
 
 type RowVisitor<'v> = dyn FnMut(usize, &Row<'_>) -> Result<()> + 'v;

@@ -225,13 +225,16 @@ impl<'a> TargetWriter<'a> {
     fn send(&mut self, count: usize, progress: &Progress) -> Result<()> {
         let random = ring::rand::generate::<[u8; 8]>(&SystemRandom::new());
         let write_id = hex::encode(random.map_err(|_| anyhow!("no random numbers are available"))?.expose());
-        let mut statements = self.format_progress(progress, &write_id);
-        statements.extend(combine(&self.changes[..count]));
-        let body = format!(
-            "[{}]",
-            Vec::from_iter(statements.iter().map(|it| it.json.as_str())).join(",")
-        );
-        let optional_rows = Vec::from_iter(statements.into_iter().map(|statement| statement.optional_rows));
+        let (mut body, mut optional_rows) = (String::new(), Vec::new());
+        for statement in self
+            .format_progress(progress, &write_id)
+            .into_iter()
+            .chain(combine(&self.changes[..count]))
+        {
+            body.extend([if body.is_empty() { "[" } else { "," }, &statement.json]);
+            optional_rows.push(statement.optional_rows);
+        }
+        body.push(']');
 
         let row_counts = self.execute_once(&body.into(), &write_id, progress.needs_copy)?;
         for (position, optional) in optional_rows.into_iter().enumerate() {
