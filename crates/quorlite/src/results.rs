@@ -13,20 +13,19 @@
 //! result.
 
 use std::borrow::Cow;
-use std::fmt;
-use std::io::{self, BufReader, Read};
+use std::io::{self, Read};
 
-use serde::de::{DeserializeSeed, Deserializer, Error as _, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use memchr::memchr;
+use serde::de::{Deserialize, Deserializer, Error as _, IgnoredAny};
 use serde_json::value::RawValue;
 
 use crate::client::ClientError;
+use crate::results::stream::JsonStream;
 use crate::syntax;
 
+mod stream;
 #[cfg(test)]
 mod tests;
-
-/// Size of the read buffer.
-const READ_BUFFER_BYTES: usize = 64 * 1024;
 
 /// The result of one statement, without its rows.
 #[derive(Debug, Default, Clone, PartialEq)]
@@ -73,175 +72,68 @@ pub trait ResultSink {
 ///
 /// [`ClientError::from_failed_request`] if the whole request failed, [`ClientError::Json`] if the response is malformed,
 /// or an I/O error from the sink or the connection.
-pub fn parse_response(reader: impl Read, sink: &mut dyn ResultSink) -> Result<usize, ClientError> {
-    let mut state = ParserState {
-        sink,
-        sink_error: None,
-        result_count: 0,
-        held_failure: None,
-        error: None,
-        error_code: None,
-    };
-    let mut json = serde_json::Deserializer::from_reader(BufReader::with_capacity(READ_BUFFER_BYTES, reader));
-    let result = Seed(ResponseVisitor(&mut state)).deserialize(&mut json);
-    if let Some(error) = state.sink_error {
-        return Err(error.into());
-    }
-    if let Some(summary) = state.held_failure.filter(|summary| summary.error != state.error) {
-        state.sink.end_result(summary)?;
-    }
-    match (result, state.error) {
-        (Err(error), _) if error.is_io() => Err(io::Error::from(error).into()),
-        (Err(error), _) => Err(ClientError::Json(error)),
-        (Ok(()), Some(error)) => Err(ClientError::from_failed_request(error, state.error_code.as_deref())),
-        (Ok(()), None) => Ok(state.result_count),
-    }
-}
-
-/// Parser state, shared by the visitors at all nesting levels.
-struct ParserState<'s> {
-    sink: &'s mut dyn ResultSink,
-    /// The error that a sink method returned, which stopped the parser. The error is stored here because a serde error
-    /// can carry only a message.
-    sink_error: Option<io::Error>,
-    result_count: usize,
-    /// The latest result, if it has only an error. It is held back in case the top-level error is the same.
-    held_failure: Option<ResultSummary>,
-    error: Option<String>,
-    error_code: Option<String>,
-}
-
-impl ParserState<'_> {
-    fn call_sink<E: serde::de::Error>(
-        &mut self,
-        callback: impl FnOnce(&mut dyn ResultSink) -> io::Result<()>,
-    ) -> Result<(), E> {
-        callback(self.sink).map_err(|error| {
-            self.sink_error = Some(error);
-            E::custom("parsing stopped because the results could not be processed")
-        })
-    }
-}
-
-/// Parses the next JSON value with a visitor that has state.
-struct Seed<V>(V);
-
-impl<'de, V: Visitor<'de>> DeserializeSeed<'de> for Seed<V> {
-    type Value = V::Value;
-
-    fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<V::Value, D::Error> {
-        json.deserialize_any(self.0)
-    }
-}
-
-struct ResponseVisitor<'a, 's>(&'a mut ParserState<'s>);
-
-impl<'de> Visitor<'de> for ResponseVisitor<'_, '_> {
-    type Value = ();
-
-    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("an object with results")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
-        while let Some(key) = map.next_key::<String>()? {
-            match key.as_str() {
-                "results" => map.next_value_seed(Seed(ResultsVisitor(self.0)))?,
-                "error" => self.0.error = map.next_value()?,
-                "code" => self.0.error_code = map.next_value()?,
-                _ => {
-                    map.next_value::<IgnoredAny>()?;
-                }
+pub fn parse_response(mut reader: impl Read, sink: &mut dyn ResultSink) -> Result<usize, ClientError> {
+    let mut result_count = 0;
+    // The latest result, if it has only an error. It is held back in case the top-level error is the same.
+    let mut held_failure = None;
+    let (mut error, mut code) = (None, None::<String>);
+    let outcome = JsonStream::new(&mut reader).read_object(|json, key| match key {
+        "results" => json.read_array(|json| {
+            held_failure
+                .take()
+                .map_or(Ok(()), |previous| sink.end_result(previous))?;
+            match parse_result(json, sink)? {
+                summary if summary.error.is_some() && !summary.is_table => held_failure = Some(summary),
+                summary => sink.end_result(summary)?,
             }
-        }
-        Ok(())
+            result_count += 1;
+            Ok(())
+        }),
+        "error" => json.read_into(&mut error),
+        "code" => json.read_into(&mut code),
+        _ => json.read_into(&mut IgnoredAny),
+    });
+    if let Some(summary) = held_failure.filter(|summary| summary.error != error) {
+        sink.end_result(summary)?;
+    }
+    outcome?;
+    match error {
+        Some(error) => Err(ClientError::from_failed_request(error, code.as_deref())),
+        None => Ok(result_count),
     }
 }
 
-struct ResultsVisitor<'a, 's>(&'a mut ParserState<'s>);
-
-impl<'de> Visitor<'de> for ResultsVisitor<'_, '_> {
-    type Value = ();
-
-    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("an array of results")
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<(), A::Error> {
-        while seq.next_element_seed(Seed(ResultVisitor(self.0)))?.is_some() {
-            self.0.result_count += 1;
+/// Passes the rows of one result to `sink`, and returns the rest of the result.
+fn parse_result(json: &mut JsonStream<'_>, sink: &mut dyn ResultSink) -> Result<ResultSummary, ClientError> {
+    let mut summary = ResultSummary::default();
+    json.read_object(|json, key| match key {
+        "columns" => json.read_into(&mut summary.columns),
+        "types" => json.read_into(&mut summary.types),
+        "values" => {
+            sink.begin_table(&summary)?;
+            summary.is_table = true;
+            json.read_array(|json| {
+                json.read_value(|text| {
+                    let mut rows = serde_json::Deserializer::from_slice(text).into_iter::<Vec<CellValue<'_>>>();
+                    Some(rows.next()?.map(|cells| (sink.push_row(&cells), rows.byte_offset())))
+                })?
+                .map_err(ClientError::from)
+            })
         }
-        Ok(())
+        "error" => json.read_into(&mut summary.error),
+        "sqlite_code" => json.read_into(&mut summary.sqlite_code),
+        "rows_affected" => json.read_into(&mut summary.rows_affected),
+        "last_insert_id" => json.read_into(&mut summary.last_insert_id),
+        "row_id_withheld" => json.read_into(&mut summary.is_row_id_withheld),
+        "time" => json.read_into(&mut summary.time),
+        "warning" => json.read_into(&mut summary.warning),
+        _ => json.read_into(&mut IgnoredAny),
+    })?;
+    if !summary.is_table && !summary.columns.is_empty() {
+        summary.is_table = true;
+        sink.begin_table(&summary)?;
     }
-}
-
-struct ResultVisitor<'a, 's>(&'a mut ParserState<'s>);
-
-impl<'de> Visitor<'de> for ResultVisitor<'_, '_> {
-    type Value = ();
-
-    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("a result")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
-        let state = self.0;
-        if let Some(previous) = state.held_failure.take() {
-            state.call_sink(|sink| sink.end_result(previous))?;
-        }
-        let mut summary = ResultSummary::default();
-        let mut has_rows = false;
-        while let Some(key) = map.next_key::<String>()? {
-            match key.as_str() {
-                "columns" => summary.columns = map.next_value()?,
-                "types" => summary.types = map.next_value()?,
-                "values" => {
-                    state.call_sink(|sink| sink.begin_table(&summary))?;
-                    has_rows = true;
-                    map.next_value_seed(Seed(RowsVisitor(state)))?;
-                }
-                "error" => summary.error = map.next_value()?,
-                "sqlite_code" => summary.sqlite_code = map.next_value()?,
-                "rows_affected" => summary.rows_affected = map.next_value()?,
-                "last_insert_id" => summary.last_insert_id = map.next_value()?,
-                "row_id_withheld" => summary.is_row_id_withheld = map.next_value()?,
-                "time" => summary.time = map.next_value()?,
-                "warning" => summary.warning = map.next_value()?,
-                _ => {
-                    map.next_value::<IgnoredAny>()?;
-                }
-            }
-        }
-        summary.is_table = has_rows || !summary.columns.is_empty();
-        if summary.is_table && !has_rows {
-            state.call_sink(|sink| sink.begin_table(&summary))?;
-        }
-        if summary.error.is_some() && !summary.is_table {
-            state.held_failure = Some(summary);
-            return Ok(());
-        }
-        state.call_sink(|sink| sink.end_result(summary))
-    }
-}
-
-struct RowsVisitor<'a, 's>(&'a mut ParserState<'s>);
-
-impl<'de> Visitor<'de> for RowsVisitor<'_, '_> {
-    type Value = ();
-
-    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("an array of rows")
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<(), A::Error> {
-        while let Some(row) = seq.next_element::<Box<RawValue>>()? {
-            let raw: Vec<&RawValue> = serde_json::from_str(row.get()).map_err(A::Error::custom)?;
-            let cells: Result<Vec<CellValue<'_>>, _> = raw.iter().map(|raw| CellValue::parse(raw.get())).collect();
-            let cells = cells.map_err(A::Error::custom)?;
-            self.0.call_sink(|sink| sink.push_row(&cells))?;
-        }
-        Ok(())
-    }
+    Ok(summary)
 }
 
 /// A value in a result row. Numbers keep the server's original formatting.
@@ -259,6 +151,12 @@ pub enum CellValue<'a> {
     Blob(Vec<u8>),
 }
 
+impl<'de> Deserialize<'de> for CellValue<'de> {
+    fn deserialize<D: Deserializer<'de>>(json: D) -> Result<Self, D::Error> {
+        Self::parse(<&RawValue>::deserialize(json)?.get()).map_err(D::Error::custom)
+    }
+}
+
 impl<'a> CellValue<'a> {
     /// Parses one JSON value.
     pub fn parse(json: &'a str) -> Result<CellValue<'a>, serde_json::Error> {
@@ -267,7 +165,9 @@ impl<'a> CellValue<'a> {
             Some(b't') => CellValue::Bool(true),
             Some(b'f') => CellValue::Bool(false),
             Some(b'[') => CellValue::Blob(serde_json::from_str(json)?),
-            Some(b'"') if !json.contains('\\') => CellValue::Text(Cow::Borrowed(&json[1..json.len() - 1])),
+            Some(b'"') if memchr(b'\\', json.as_bytes()).is_none() => {
+                CellValue::Text(Cow::Borrowed(&json[1..json.len() - 1]))
+            }
             Some(b'"') => CellValue::Text(Cow::Owned(serde_json::from_str(json)?)),
             _ => CellValue::Number(json),
         })

@@ -51,12 +51,11 @@ impl Renderer for DisplayRenderer {
     }
 
     fn write_row(&mut self, cells: &[CellValue<'_>], out: &mut dyn Write) -> io::Result<()> {
-        let replacements: Vec<_> = cells.iter().map(|cell| self.options.find_replacement(cell)).collect();
-        if replacements.iter().all(Option::is_none) {
+        if cells.iter().all(|cell| self.options.find_replacement(cell).is_none()) {
             return self.inner.write_row(cells, out);
         }
-        let shown = replacements.into_iter().zip(cells);
-        let shown: Vec<_> = shown.map(|(new, cell)| new.unwrap_or_else(|| cell.clone())).collect();
+        let replace = |cell| self.options.find_replacement(cell).unwrap_or_else(|| cell.clone());
+        let shown = Vec::from_iter(cells.iter().map(replace));
         self.inner.write_row(&shown, out)
     }
 

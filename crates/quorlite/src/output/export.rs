@@ -23,37 +23,43 @@ use crate::results::{CellValue, ResultSummary};
 
 /// Represents NULL in a row that would otherwise be empty, because `.import` skips empty rows.
 const NULL_FIELD: &str = r"\N";
-const BLOB_PREFIX: &str = r"\x";
 /// The only key of a JSON object that represents a BLOB.
 pub const BLOB_KEY: &str = "$blob";
 
 /// The number of blank lines that mark the formatted numbers of a column as text. One blank line is common in other files.
 pub const TEXT_MARKER_LINES: u64 = 2;
 
-/// Common placeholders for a missing number.
-pub const MISSING_VALUE_MARKERS: &[&str] = &["NA", "N/A", "n/a", "#N/A", "NULL", "null", "None", "NaN", "nan"];
 /// Positive and negative infinity, as SQLite formats them.
 pub const INFINITIES: [&str; 2] = ["9.0e+999", "-9.0e+999"];
 
 /// Returns whether `text` could be read back as NULL, a number or a BLOB, or be trimmed, unless it is quoted.
 pub fn is_ambiguous_unquoted(text: &str) -> bool {
-    let digits = text.strip_prefix('-').unwrap_or(text).as_bytes();
+    let ([b'-', digits @ ..] | digits) = text.as_bytes();
     let has_leading_zero = matches!(digits, [b'0', b'0'..=b'9', ..]);
     let is_number = matches!(digits, [b'0'..=b'9' | b'.', ..]) && !has_leading_zero && text.parse::<f64>().is_ok();
     is_number
         || is_formatted_number(text)
         || text.trim().len() < text.len()
-        || MISSING_VALUE_MARKERS.contains(&text)
+        || is_missing_marker(text)
         || parse_unquoted_field(text).is_some()
 }
 
 /// Parses the notation for NULL, BLOBs and infinity. Returns `None` for any other field.
 pub fn parse_unquoted_field(text: &str) -> Option<CellValue<'_>> {
-    match text {
-        "" | NULL_FIELD => Some(CellValue::Null),
-        _ if INFINITIES.contains(&text) => Some(CellValue::Number(text)),
-        _ => hex::decode(text.strip_prefix(BLOB_PREFIX)?).ok().map(CellValue::Blob),
+    match text.as_bytes() {
+        [] | br"\N" => Some(CellValue::Null),
+        [b'\\', b'x', digits @ ..] => hex::decode(digits).ok().map(CellValue::Blob),
+        [.., b'+', _, _, _] if INFINITIES.contains(&text) => Some(CellValue::Number(text)),
+        _ => None,
     }
+}
+
+/// Returns whether `text` is a common placeholder for a missing number.
+pub fn is_missing_marker(text: &str) -> bool {
+    matches!(
+        text.as_bytes(),
+        b"NA" | b"N/A" | b"n/a" | b"#N/A" | b"NULL" | b"null" | b"None" | b"NaN" | b"nan"
+    )
 }
 
 /// Writes CSV or TSV in the notation of this module.
@@ -106,9 +112,7 @@ impl Renderer for ExportRenderer {
             match cell {
                 CellValue::Null if is_all_null => self.fields.push_cell(NULL_FIELD),
                 CellValue::Text(text) if needs_quotes(text) => self.fields.push_field(text, true),
-                CellValue::Blob(bytes) => self
-                    .fields
-                    .push_cell(&format!("{BLOB_PREFIX}{}", hex::encode_upper(bytes))),
+                CellValue::Blob(bytes) => self.fields.push_cell(&format!(r"\x{}", hex::encode_upper(bytes))),
                 cell => self.fields.push_cell(&cell.to_text("")),
             }
         }

@@ -64,7 +64,11 @@ pub fn is_plain_number(text: &str) -> bool {
 /// Returns whether `text` is a number only after [`DecimalMark::normalize`], e.g. `4,75`.
 pub fn is_formatted_number(text: &str) -> bool {
     let is_number = |mark: DecimalMark| mark.normalize(text).is_some();
-    matches!(text.as_bytes(), [.., b'0'..=b'9'])
+    // The first two checks quickly rule out most text, such as dates.
+    matches!(
+        text.as_bytes(),
+        [b'0'..=b'9' | b'-' | b'+' | b'.' | b',', .., b'0'..=b'9']
+    ) && text.bytes().any(|byte| matches!(byte, b',' | b'.' | 0x80..))
         && !is_plain_number(text)
         && (is_number(DecimalMark::Point) || is_number(DecimalMark::Comma))
 }

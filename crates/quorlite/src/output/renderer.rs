@@ -86,7 +86,7 @@ impl DelimitedRenderer {
     }
 
     pub fn push_cell(&mut self, text: &str) {
-        let has_row_separator = self.row_separator != "\n" && text.contains(&self.row_separator);
+        let has_row_separator = !matches!(self.row_separator.as_bytes(), b"\n") && text.contains(&self.row_separator);
         self.push_field(text, has_row_separator || has_special_characters(text, &self.separator));
     }
 
@@ -109,7 +109,8 @@ impl DelimitedRenderer {
 
     pub fn finish_line(&mut self, out: &mut dyn Write) -> io::Result<()> {
         let record = self.line.strip_suffix(&self.separator).unwrap_or_default();
-        write!(out, "{record}{}", self.row_separator)?;
+        out.write_all(record.as_bytes())?;
+        out.write_all(self.row_separator.as_bytes())?;
         if self.separator == "\t" && looks_like_several_rows(record, self.column_count) {
             writeln!(out)?;
         }
@@ -370,7 +371,14 @@ impl Renderer for SqlLiteralRenderer {
 
 /// Returns whether CSV syntax requires quotes around `text`.
 fn has_special_characters(text: &str, separator: &str) -> bool {
-    text.starts_with(' ') || text.contains(separator) || text.bytes().any(|byte| b"\"\n\r".contains(&byte))
+    // One pass without branches rules out most text.
+    let Some(&first) = separator.as_bytes().first() else {
+        return true;
+    };
+    let is_suspect = |byte| matches!(byte, b'"' | b'\n' | b'\r') | (byte == first);
+    matches!(text.as_bytes(), [b' ', ..])
+        || text.bytes().fold(false, |is_found, byte| is_found | is_suspect(byte))
+            && (text.contains(separator) || text.contains(['"', '\n', '\r']))
 }
 
 /// Returns whether a column name is quoted in the header. In addition to what CSV syntax requires, this covers names

@@ -104,3 +104,31 @@ fn formats_cells_as_sql_literals() {
         assert_eq!((cell.to_sql().as_ref(), cell.to_json().as_ref()), (sql, expected_json));
     }
 }
+
+#[test]
+fn response_may_be_split_anywhere() {
+    let json = r#" { "results" : [ {"columns":["é"], "values": [ [-1.5e+21, "a\"\u00e9\ud83d\udc08🐈", [1,255], null, true] , [] ],
+        "time": 1.25E-3}, {"rows_affected":1234,"values":[]}, {"other":{"a":[-1.5]}} ], "error": null }"#;
+    let (expected, result) = parse_and_record(json);
+    assert_eq!(
+        (expected[1].as_str(), result.unwrap()),
+        ("-1.5e+21|a\"é🐈🐈|[1,255]|-|true", 3)
+    );
+    for at in 1..json.len() {
+        let (head, tail) = json.as_bytes().split_at(at);
+        let mut sink = RecordingSink::default();
+        assert_eq!(parse_response(head.chain(tail), &mut sink).unwrap(), 3, "{at}");
+        assert_eq!(sink.0, expected, "{at}");
+        assert!(
+            matches!(parse_response(head, &mut sink), Err(ClientError::Json(_))),
+            "{at}"
+        );
+    }
+}
+
+#[test]
+fn row_may_exceed_the_buffer() {
+    let text = "x".repeat(1_000_000);
+    let (calls, result) = parse_and_record(&format!(r#"{{"results":[{{"values":[["{text}"],[1]]}}]}}"#));
+    assert_eq!((&calls[1], calls[2].as_str(), result.unwrap()), (&text, "1", 1));
+}

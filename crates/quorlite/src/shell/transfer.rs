@@ -22,6 +22,8 @@ use crate::shell::query::{make_json_body, query_rows, query_rows_at_level};
 use crate::shell::session::Session;
 use crate::syntax;
 
+const EXPORT_BUFFER_BYTES: usize = 64 * 1024;
+
 /// Backs up the database to a file.
 pub fn backup_database(session: &mut Session, argument: &str) -> Result<(), ClientError> {
     // In `sqlite3`, the name of a database can precede the file. It must not become part of the file's name.
@@ -167,7 +169,10 @@ pub fn export_rows(session: &mut Session, argument: &str) -> Result<(), ClientEr
     let progress = ProgressBar::show(&counter);
     let rows = write_atomically(Path::new(path), DEFAULT_MODE, |temp_path| {
         let mut writer = ExportWriter {
-            out: BufWriter::new(File::create(temp_path).map_err(ClientError::file(temp_path))?),
+            out: BufWriter::with_capacity(
+                EXPORT_BUFFER_BYTES,
+                File::create(temp_path).map_err(ClientError::file(temp_path))?,
+            ),
             renderer: DisplayOptions {
                 has_blob_literals,
                 ..DisplayOptions::default()

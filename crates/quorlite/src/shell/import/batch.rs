@@ -112,10 +112,8 @@ impl InsertBuilder {
                 Field::Typed(CellValue::Number(text)) if column.is_number(text, value_round_trips) => {
                     self.text.push_str(text);
                 }
-                Field::Untyped(text) => self.text.push_str(&syntax::quote_literal(text)),
-                Field::Quoted(text) | Field::Typed(CellValue::Number(text)) => {
-                    self.text.push_str(&syntax::quote_literal(text));
-                }
+                Field::Untyped(text) | Field::Typed(CellValue::Text(text)) => push_literal(text, &mut self.text),
+                Field::Quoted(text) | Field::Typed(CellValue::Number(text)) => push_literal(text, &mut self.text),
                 Field::Typed(cell) => self.text.push_str(&cell.to_sql()),
             }
         }
@@ -131,6 +129,14 @@ impl InsertBuilder {
         }
         push_json_string(&self.text, json);
         self.text.clear();
+    }
+}
+
+/// Appends `text` as a SQL literal. Most text needs no escaping, and therefore no allocation.
+fn push_literal(text: &str, sql: &mut String) {
+    match memchr::memchr3(b'\'', b'\r', b'\0', text.as_bytes()) {
+        None => sql.extend(["'", text, "'"]),
+        Some(_) => sql.push_str(&syntax::quote_literal(text)),
     }
 }
 

@@ -1,6 +1,6 @@
 //! Converts the cells of a column, and infers its type from them.
 
-use crate::output::export::{INFINITIES, MISSING_VALUE_MARKERS};
+use crate::output::export::{INFINITIES, is_missing_marker};
 use crate::output::notation::{DecimalMark, is_formatted_number, is_number_type, is_plain_number};
 use crate::results::CellValue;
 use crate::shell::import::decimal_marks::{Example, MarkEvidence};
@@ -234,8 +234,8 @@ impl Column {
     /// a number only if the column can store numbers and `round_trips` confirms that the conversion is lossless.
     pub fn is_number(&self, text: &str, round_trips: fn(&str) -> bool) -> bool {
         if self.is_text() || self.kind == ColumnType::Blob {
-            let is_number = numeric_type(text).is_some() || INFINITIES.contains(&text);
-            return (self.accepts_numbers || self.kind == ColumnType::Blob) && is_number && round_trips(text);
+            let is_number = || numeric_type(text).is_some() || INFINITIES.contains(&text);
+            return (self.accepts_numbers || self.kind == ColumnType::Blob) && is_number() && round_trips(text);
         }
         true
     }
@@ -287,9 +287,4 @@ impl Column {
     pub fn is_missing_value(&self, text: &str) -> bool {
         matches!(self.kind, ColumnType::Integer | ColumnType::Real) && is_missing_marker(text)
     }
-}
-
-/// Returns whether `text` is one of [`MISSING_VALUE_MARKERS`]. Checking the first byte rules out most cells quickly.
-fn is_missing_marker(text: &str) -> bool {
-    matches!(text.as_bytes().first(), Some(b'N' | b'n' | b'#')) && MISSING_VALUE_MARKERS.contains(&text)
 }

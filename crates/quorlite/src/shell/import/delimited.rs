@@ -186,7 +186,9 @@ impl RecordReader {
                 };
                 parse_unquoted_field(text).map_or(Field::Untyped(text.into()), Field::Typed)
             });
-        fields.collect()
+        let mut collected = Vec::with_capacity(self.record.fields.len());
+        collected.extend(fields);
+        collected
     }
 
     /// Returns whether the text so far has more lines than records with content.

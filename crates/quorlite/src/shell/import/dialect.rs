@@ -8,7 +8,7 @@ use std::path::Path;
 
 use common::text::Encoding;
 
-use crate::output::export::{MISSING_VALUE_MARKERS, parse_unquoted_field};
+use crate::output::export::{is_missing_marker, parse_unquoted_field};
 use crate::output::notation::{is_formatted_number, is_plain_number};
 use crate::output::renderer::{DETECTED_SEPARATORS, name_needs_quotes};
 use crate::shell::import::delimited::{Dialect, Record, RecordReader};
@@ -180,7 +180,7 @@ impl Sample {
 
     fn describe_dialect(&self) -> Dialect {
         let header = self.records.first().cloned().unwrap_or_default();
-        let is_value = |text: &str| parse_unquoted_field(text).is_none() && !MISSING_VALUE_MARKERS.contains(&text);
+        let is_value = |text: &str| parse_unquoted_field(text).is_none() && !is_missing_marker(text);
         let has_unquoted_values = self.records.iter().flat_map(list_unquoted_fields).any(is_value);
         let separator = char::from(self.separator).to_string();
         let quotes_everything = header.fields.iter().zip(&header.is_quoted).any(|(name, is_quoted)| {

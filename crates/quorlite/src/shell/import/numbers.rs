@@ -20,11 +20,11 @@ pub enum ColumnType {
 /// exponent is accepted only with an explicit sign, as in `1e+20`, because that is how programs format floating-point
 /// numbers. Some programs omit the zero before the decimal point, so `.097` counts as `0.097`.
 pub fn text_round_trips(text: &str) -> bool {
-    if text.starts_with('.') || text.starts_with("-.") {
-        return text_round_trips(&text.replacen('.', "0.", 1));
-    }
-    if text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-') {
-        return text != "-0";
+    match text.as_bytes() {
+        [b'.', ..] | [b'-', b'.', ..] => return text_round_trips(&text.replacen('.', "0.", 1)),
+        bytes if bytes.iter().all(|byte| matches!(byte, b'0'..=b'9' | b'-')) => return !matches!(bytes, b"-0"),
+        bytes if is_short_decimal(text) => return matches!(bytes, [.., b'.', b'0'] | [.., b'1'..=b'9']),
+        _ => {}
     }
     let Ok(number) = text.parse::<f64>() else { return false };
     let Some((mantissa, exponent)) = text.split_once(['e', 'E']) else {
@@ -42,10 +42,16 @@ pub fn text_round_trips(text: &str) -> bool {
 
 /// Returns whether all significant digits of the number `text` are preserved when SQLite stores it as INTEGER or REAL.
 pub fn value_round_trips(text: &str) -> bool {
-    let Ok(number) = text.parse::<f64>() else { return false };
-    INFINITIES.contains(&text)
+    let keeps_digits = |number: f64| significant_digits(text) == significant_digits(&number.to_string());
+    is_short_decimal(text)
+        || INFINITIES.contains(&text)
         || text.parse::<i64>().is_ok()
-        || significant_digits(text) == significant_digits(&number.to_string())
+        || text.parse().is_ok_and(keeps_digits)
+}
+
+/// Returns whether the number `text` has no exponent, and so few digits that a REAL preserves all of them.
+fn is_short_decimal(text: &str) -> bool {
+    text.len() <= f64::DIGITS as usize && !text.bytes().any(|byte| byte.is_ascii_alphabetic())
 }
 
 /// Returns the significant digits of a number.
@@ -58,24 +64,17 @@ fn significant_digits(text: &str) -> String {
 /// Returns the numeric type of `text`, or `None` if `text` is not a number. A value with leading zeros, such as a
 /// postal code, does not count as a number.
 pub fn numeric_type(text: &str) -> Option<ColumnType> {
-    let digits = text.strip_prefix('-').unwrap_or(text);
-    if !matches!(digits.as_bytes(), [b'0'..=b'9' | b'.', ..]) {
+    let ([b'-', digits @ ..] | digits) = text.as_bytes();
+    let has_leading_zero = matches!(digits, [b'0', b'0'..=b'9', ..]);
+    if has_leading_zero || !matches!(digits, [b'0'..=b'9' | b'.', ..]) {
         return None;
     }
-    let has_leading_zero = digits.len() > 1 && digits.starts_with('0') && digits.as_bytes()[1].is_ascii_digit();
-    if has_leading_zero {
-        return None;
-    }
-    if digits.bytes().all(|byte| byte.is_ascii_digit()) {
+    if digits.iter().all(u8::is_ascii_digit) {
         // An integer that does not fit into an `i64`, such as a 20-digit identifier, is treated as text, because
         // storing it as REAL would lose its last digits.
         return (digits.len() < 19 || text.parse::<i64>().is_ok()).then_some(ColumnType::Integer);
     }
-    let is_decimal = digits
-        .bytes()
-        .all(|byte| byte.is_ascii_digit() || b".eE+-".contains(&byte))
-        && !digits.ends_with('.')
-        && !digits.contains(".e")
-        && !digits.contains(".E");
+    let lacks_fraction = |pair: &[u8]| matches!(pair, [b'.', b'e' | b'E']);
+    let is_decimal = !matches!(digits, [.., b'.']) && !digits.windows(2).any(lacks_fraction);
     (is_decimal && text.parse::<f64>().is_ok_and(f64::is_finite)).then_some(ColumnType::Real)
 }
