@@ -24,7 +24,8 @@ use serde::Serialize;
 use crate::arguments::{ConnectionArguments, UsageError, parse_duration};
 use crate::client::{ApiClient, ClientError};
 use crate::migrate::files::Migration;
-use crate::migrate::request::{Batch, ForeignKeyCheck, NeedsComparison, Options, ReplyNotKept, query, text_at};
+use crate::migrate::request::{Batch, ForeignKeyCheck, NeedsComparison, Options, ReplyNotKept, query};
+use crate::results::text_at;
 
 const USAGE: &str = "quorlite migrate [OPTIONS] DIRECTORY         apply the pending migrations
        quorlite migrate status [OPTIONS] DIRECTORY  list applied and pending migrations";

@@ -16,7 +16,9 @@ use std::borrow::Cow;
 use std::io::{self, Read};
 
 use memchr::memchr;
-use serde::de::{Deserialize, Deserializer, Error as _, IgnoredAny};
+use serde::Deserialize;
+use serde::de::{Deserializer, Error as _, IgnoredAny};
+use serde_json::Value;
 use serde_json::value::RawValue;
 
 use crate::client::ClientError;
@@ -50,6 +52,34 @@ pub struct ResultSummary {
     pub time: Option<f64>,
     /// A warning about a statement that succeeded.
     pub warning: Option<String>,
+}
+
+/// A whole response, for a request that returns few rows.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct SqlResponse<Rows: Default = Vec<Vec<Value>>> {
+    pub results: Vec<StatementResult<Rows>>,
+    pub error: Option<String>,
+    pub code: Option<String>,
+    pub sqlite_code: Option<String>,
+    pub raft_index: u64,
+}
+
+/// The result of one statement, with its rows.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub struct StatementResult<Rows: Default = Vec<Vec<Value>>> {
+    pub values: Rows,
+    pub error: Option<String>,
+    pub sqlite_code: Option<String>,
+    pub rows_affected: u64,
+    /// Execution time in seconds.
+    pub time: f64,
+}
+
+/// Returns the text in column `at` of `row`, or an empty string if the value is not text.
+pub fn text_at(row: &[Value], at: usize) -> &str {
+    row.get(at).and_then(Value::as_str).unwrap_or_default()
 }
 
 /// Receives results in order while a response is parsed. An error from any method stops the parser.

@@ -118,12 +118,7 @@ fn synchronize(arguments: &SyncArguments, source: &Cluster, target: &Cluster, st
     if !arguments.once {
         print_notice("following the source");
     }
-    follow(
-        source,
-        &selection,
-        &mut target,
-        Stage::Current,
-        arguments.once.then_some(now.index),
-    )?;
+    let end = arguments.once.then_some(now.index);
+    follow(source, &selection, &mut target, Stage::Current, end)?;
     target.send_complete_writes()
 }

@@ -13,7 +13,8 @@ use sql_syntax::{is_one_of, unquoted};
 
 use crate::client::{ApiClient, OutgoingRequest, StatusCode};
 use crate::migrate::files::Migration;
-use crate::migrate::request::{Batch, Options, StatementResult, query, text_at};
+use crate::migrate::request::{Batch, Options, query};
+use crate::results::{StatementResult, text_at};
 use crate::syntax::quote_identifier;
 
 const SELECT_DEFINITIONS: &str = "SELECT name, sql FROM sqlite_schema WHERE sql IS NOT NULL \

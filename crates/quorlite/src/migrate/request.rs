@@ -20,7 +20,6 @@ use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{bail, ensure};
-use serde::Deserialize;
 use serde_json::Value;
 
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit};
@@ -28,6 +27,7 @@ use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, Upl
 use crate::migrate::affected_tables::{self, SELECT_VIOLATIONS};
 use crate::migrate::files::Migration;
 use crate::migrate::missing_keys::{self, Side};
+use crate::results::{SqlResponse, StatementResult, text_at};
 use crate::syntax::quote_literal;
 
 const CREATE_HISTORY_TABLE: &str = "CREATE TABLE IF NOT EXISTS quorlite_migrations(name TEXT PRIMARY KEY NOT NULL, \
@@ -69,16 +69,6 @@ const NEW_VIOLATIONS: &str = "(SELECT child, parent, sum(n) AS n FROM temp.quorl
 /// Rolls the request back if any violation remains, by inserting NULL into a NOT NULL column.
 const FAIL_ON_ANY_VIOLATION: &str =
     "INSERT INTO temp.quorlite_violations(n) SELECT NULL FROM temp.quorlite_violations WHERE n = 1";
-
-/// The result of one statement.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-pub struct StatementResult {
-    pub values: Vec<Vec<Value>>,
-    pub error: Option<String>,
-    /// Execution time in seconds.
-    pub time: f64,
-}
 
 /// The error for a request that was executed, but whose results the server could not return.
 #[derive(Debug, thiserror::Error)]
@@ -326,22 +316,8 @@ pub fn query(client: &ApiClient, sql: &str) -> anyhow::Result<Vec<Vec<Value>>> {
     }
 }
 
-/// Returns the text in column `at` of `row`, or an empty string if the value is not text.
-pub fn text_at(row: &[Value], at: usize) -> &str {
-    row.get(at).and_then(Value::as_str).unwrap_or_default()
-}
-
 fn fetch_results(client: &ApiClient, request: &OutgoingRequest<'_>) -> anyhow::Result<Vec<StatementResult>> {
-    #[derive(Deserialize)]
-    struct Response {
-        #[serde(default)]
-        results: Vec<StatementResult>,
-        error: Option<String>,
-        code: Option<String>,
-        sqlite_code: Option<String>,
-    }
-    let text = client.fetch(request)?.text()?;
-    let response: Response = serde_json::from_str(&text).map_err(ClientError::Json)?;
+    let response: SqlResponse = client.fetch(request)?.parse()?;
     match (response.error, response.code.as_deref()) {
         (Some(error), Some("reply_not_kept")) => bail!(ReplyNotKept(error)),
         (Some(error), _) if response.sqlite_code.as_deref() == Some("SQLITE_AUTH") => {

@@ -73,11 +73,8 @@ pub fn import_file(session: &mut Session, argument: &str) -> Result<(), ClientEr
         Err(ClientError::Request(_)) => None,
         tables => Some(tables?),
     };
-    for staging_table in staging_tables
-        .iter()
-        .flatten()
-        .filter(|staging_table| staging_table.split(STAGING_TABLE_INFIX).next() == Some(table))
-    {
+    let is_for_table = |name: &&String| name.split(STAGING_TABLE_INFIX).next() == Some(table);
+    for staging_table in staging_tables.iter().flatten().filter(is_for_table) {
         session.print(&staging_table_cleanup_hint(staging_table))?;
     }
     let started = Instant::now();
@@ -199,11 +196,10 @@ fn references_itself(session: &Session, table: &str) -> Result<bool, ClientError
 /// any column that looks numeric is stored as TEXT.
 fn print_plan(session: &Session, plan: &ImportPlan, table: &str, is_new: bool) -> Result<(), ClientError> {
     let what = if is_new { "new table" } else { "existing table" };
-    let describe = |column: &Column| match is_new {
-        true => column.definition(),
-        false => format!("{} {}", syntax::quote_identifier(&column.name), column.declared_type())
-            .trim_end()
-            .to_owned(),
+    let describe = |column: &Column| match column.declared_type() {
+        _ if is_new => column.definition(),
+        "" => syntax::quote_identifier(&column.name),
+        sql_type => format!("{} {sql_type}", syntax::quote_identifier(&column.name)),
     };
     let columns = Vec::from_iter(plan.inserted_columns().map(describe));
     session.print(&format!(
@@ -212,12 +208,8 @@ fn print_plan(session: &Session, plan: &ImportPlan, table: &str, is_new: bool) -
         columns.join(", ")
     ))?;
     plan.notes.iter().try_for_each(|note| session.print(note))?;
-    for column in plan
-        .columns
-        .iter()
-        .filter_map(|column| column.declared.as_ref())
-        .filter(|column| column.is_generated)
-    {
+    let declared = plan.columns.iter().filter_map(|column| column.declared.as_ref());
+    for column in declared.filter(|column| column.is_generated) {
         let name = syntax::quote_identifier(&column.name);
         session.print(&format!(
             "{name} is a generated column, so its values in the file are ignored"

@@ -5,10 +5,10 @@ use std::io::{self, BufReader, Seek as _};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, anyhow, bail};
-use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::client::{ApiClient, ClientError, OutgoingRequest, RequestTimeout, StatusCode, StreamedResponse, Upload};
+use crate::results::{SqlResponse, StatementResult};
 
 /// Every read sees all earlier writes, and returns the values as they are stored.
 const QUERY_PATH: &str = "db/query?level=linearizable&stored_values&visible_index&sqlite_code";
@@ -38,27 +38,6 @@ pub enum Retryable {
     Outdated(String),
 }
 
-/// The response to a SQL request, whose rows have the type `Rows`.
-#[derive(Deserialize)]
-struct SqlResponse<Rows> {
-    #[serde(default = "Vec::new")]
-    results: Vec<SqlResult<Rows>>,
-    error: Option<String>,
-    code: Option<String>,
-    sqlite_code: Option<String>,
-    #[serde(default)]
-    raft_index: u64,
-}
-
-#[derive(Deserialize)]
-struct SqlResult<Rows> {
-    values: Option<Rows>,
-    error: Option<String>,
-    sqlite_code: Option<String>,
-    #[serde(default)]
-    rows_affected: u64,
-}
-
 /// The source or the target.
 pub struct Cluster {
     role: &'static str,
@@ -74,6 +53,10 @@ impl Cluster {
         self.client.fetch(request).map_err(|error| self.classify(error))
     }
 
+    fn fetch_response(&self, request: &OutgoingRequest<'_>) -> Result<SqlResponse> {
+        self.fetch(request)?.parse().map_err(|error| self.classify(error))
+    }
+
     pub fn fetch_cluster_id(&self) -> Result<String> {
         let response = self.fetch(&OutgoingRequest::get("version"))?;
         let id = response.header("x-quorlite-cluster-id").map(str::to_owned);
@@ -83,11 +66,11 @@ impl Cluster {
     /// Returns the rows of a small query, or `None` if the user's grants do not allow it.
     pub fn query_if_permitted(&self, sql: &str) -> Result<Option<Vec<Vec<Value>>>> {
         let request = OutgoingRequest::post(QUERY_PATH, Upload::json(json!([sql]).to_string()));
-        let mut response: SqlResponse<_> = self.fetch(&request)?.parse().map_err(|error| self.classify(error))?;
+        let mut response = self.fetch_response(&request)?;
         match (response.error, response.results.pop()) {
             (None, Some(result)) if result.sqlite_code.as_deref() == Some(PERMISSION_DENIED) => Ok(None),
-            (None, Some(SqlResult { error: Some(error), .. })) => bail!("{}: {sql}: {error}", self.role),
-            (None, Some(result)) => Ok(Some(result.values.unwrap_or_default())),
+            (None, Some(StatementResult { error: Some(error), .. })) => bail!("{}: {sql}: {error}", self.role),
+            (None, Some(result)) => Ok(Some(result.values)),
             (error, _) => Err(self.unavailable(error.as_deref().unwrap_or("the response has no result"))),
         }
     }
@@ -102,7 +85,7 @@ impl Cluster {
     pub fn execute(&self, body: impl Into<bytes::Bytes>) -> Result<Vec<u64>> {
         let request = OutgoingRequest::post("db/execute?transaction&sqlite_code", Upload::json(body))
             .with_timeout(RequestTimeout::Until(Instant::now() + WRITE_TIMEOUT));
-        let response: SqlResponse<Value> = self.fetch(&request)?.parse().map_err(|error| self.classify(error))?;
+        let response = self.fetch_response(&request)?;
         let statement_error = response.results.last().and_then(|result| result.error.as_ref());
         match (
             response.error,
@@ -122,10 +105,8 @@ impl Cluster {
     /// Runs `queries` on one snapshot, and returns a temporary file with the response, and the snapshot's log index. A
     /// node would not keep the snapshot open for as long as the target may take.
     pub fn download(&self, queries: &[String]) -> Result<(File, u64)> {
-        let mut response = self.fetch(&OutgoingRequest::post(
-            QUERY_PATH,
-            Upload::json(json!(queries).to_string()),
-        ))?;
+        let body = Upload::json(json!(queries).to_string());
+        let mut response = self.fetch(&OutgoingRequest::post(QUERY_PATH, body))?;
         let mut file = tempfile::tempfile().context("could not create a temporary file in TMPDIR")?;
         io::copy(&mut response, &mut file).map_err(|error| match error.into() {
             ClientError::Output(error) => anyhow!("could not store the rows in a temporary file in TMPDIR: {error}"),
@@ -138,11 +119,10 @@ impl Cluster {
             return Err(self.unavailable(&error));
         }
         for (sql, result) in queries.iter().zip(parsed.results) {
-            result
-                .error
-                .map_or(Ok(()), |error| Err(anyhow!("{}: {sql}: {error}", self.role)))?;
+            if let Some(error) = result.error {
+                bail!("{}: {sql}: {error}", self.role);
+            }
         }
-        file.rewind()?;
         Ok((file, parsed.raft_index))
     }
 
@@ -168,10 +148,8 @@ impl Cluster {
             | ClientError::Timeout(_)
             | ClientError::Json(_) => Retryable::Unavailable(format!("{role}: {error}")).into(),
             ClientError::Unauthorized(reason) if reason.is_empty() => {
-                anyhow!(
-                    "{role}: unauthorized; check --{role}-token-file or QUORLITE_{}_TOKEN",
-                    role.to_uppercase()
-                )
+                let variable = format!("QUORLITE_{}_TOKEN", role.to_uppercase());
+                anyhow!("{role}: unauthorized; check --{role}-token-file or {variable}")
             }
             _ => anyhow::Error::from(error).context(role),
         }

@@ -33,13 +33,8 @@ pub fn copy_tables(source: &Cluster, selection: &Selection, target: &mut TargetW
         if !selection.keeps_deleted_rows {
             *is_own = claim_table(selection, target, table_index)?;
         } else if target.has_history(table_index) {
-            follow(
-                source,
-                selection,
-                target,
-                Stage::BeforeCopy { table_index },
-                Some(index),
-            )?;
+            let stage = Stage::BeforeCopy { table_index };
+            follow(source, selection, target, stage, Some(index))?;
         }
     }
     let stored_keys = delete_stale_rows(selection, target, &mut snapshot, &is_own)?;
@@ -75,10 +70,8 @@ pub fn copy_tables(source: &Cluster, selection: &Selection, target: &mut TargetW
 pub fn has_lost_rows(selection: &Selection, target: &mut TargetWriter<'_>) -> Result<bool> {
     for index in (0..selection.tables.len()).filter(|_| !selection.keeps_deleted_rows) {
         if count_rows(selection, target, index)? < target.table(index).row_count {
-            print_notice(&format!(
-                "the target's table {} has lost rows",
-                selection.tables[index].name
-            ));
+            let name = &selection.tables[index].name;
+            print_notice(&format!("the target's table {name} has lost rows"));
             return Ok(true);
         }
     }
@@ -91,17 +84,13 @@ fn format_rows(selection: &Selection, index: usize) -> String {
         Some((column, name)) => format!("{} = {}", quote_identifier(column), quote_literal(name)),
         None => "1".to_owned(),
     };
-    format!(
-        "FROM {} WHERE {filter}",
-        quote_identifier(&selection.tables[index].name)
-    )
+    let name = quote_identifier(&selection.tables[index].name);
+    format!("FROM {name} WHERE {filter}")
 }
 
 fn count_rows(selection: &Selection, target: &TargetWriter<'_>, index: usize) -> Result<i64> {
-    let rows = target
-        .cluster
-        .query(&format!("SELECT count(*) {}", format_rows(selection, index)))?;
-    Ok(rows[0][0].as_i64().unwrap_or(0))
+    let sql = format!("SELECT count(*) {}", format_rows(selection, index));
+    Ok(target.cluster.query(&sql)?[0][0].as_i64().unwrap_or(0))
 }
 
 /// Returns whether the copy may change and delete all of [`format_rows`].
@@ -173,16 +162,11 @@ fn for_each_row(response: &mut File, selection: &Selection, visit: &mut RowVisit
         }
 
         fn push_row(&mut self, cells: &[CellValue<'_>]) -> io::Result<()> {
-            let values = self
-                .columns
-                .iter()
-                .map(String::as_str)
-                .zip(cells.iter().map(Operand::from));
+            let columns = self.columns.iter().map(String::as_str);
+            let values = columns.zip(cells.iter().map(Operand::from));
             let row = Row::new(&self.selection.tables[self.index], values);
             self.outcome = row.and_then(|row| (self.visit)(self.index, &row));
-            self.outcome
-                .as_ref()
-                .map_or(Err(io::ErrorKind::Other.into()), |()| Ok(()))
+            self.outcome.is_ok().ok_or(io::ErrorKind::Other.into())
         }
 
         fn end_result(&mut self, _: ResultSummary) -> io::Result<()> {

@@ -88,18 +88,10 @@ impl<'c> Feed<'c> {
         path.extend_pairs(from.map(|from| ("from", from)));
         path.append_pair("tables", tables);
         let path = format!("db/changes?exact&stored_values&{}", path.finish());
+        let is_conflict =
+            |error: &_| matches!(error, ClientError::Status { status, .. } if *status == StatusCode::CONFLICT);
         let response = match source.fetch(&OutgoingRequest::get(&path)) {
-            Err(error)
-                if matches!(
-                    error.downcast_ref(),
-                    Some(ClientError::Status {
-                        status: StatusCode::CONFLICT,
-                        ..
-                    })
-                ) =>
-            {
-                return Ok(None);
-            }
+            Err(error) if error.downcast_ref().is_some_and(is_conflict) => return Ok(None),
             response => response?,
         };
         let mut feed = Self {

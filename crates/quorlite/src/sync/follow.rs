@@ -178,15 +178,10 @@ impl<'s> Translator<'s> {
             let inserted = Row::from_feed(table, insert.and_then(|insert| insert.after.as_ref()))?;
             let is_replaced = inserted.is_some_and(|inserted| inserted.key == row.key);
             if !is_replaced && !self.selection.keeps_deleted_rows {
-                return push(
-                    if trusts_keys {
-                        Action::Delete
-                    } else {
-                        Action::DeleteExact
-                    },
-                    &row,
-                    &[],
-                );
+                return match trusts_keys {
+                    true => push(Action::Delete, &row, &[]),
+                    false => push(Action::DeleteExact, &row, &[]),
+                };
             } else if !is_replaced && !is_current {
                 push(Action::for_copy(self.selection), &row, &[])?;
             }
@@ -220,9 +215,8 @@ impl<'s> Translator<'s> {
         }
         let sizes = row.values.iter().map(|value| size_of_val(value) + value.as_str().len());
         self.deleted_bytes += size_of::<PreviousRow>() + sizes.sum::<usize>();
-        let folded_key = row.fold_key(&self.selection.tables[index]);
+        let identity = (index, row.fold_key(&self.selection.tables[index]));
         let Row { key, values, .. } = row;
-        self.deleted_rows
-            .insert((index, folded_key), PreviousRow { key, values });
+        self.deleted_rows.insert(identity, PreviousRow { key, values });
     }
 }

@@ -164,24 +164,22 @@ pub struct Change {
     /// The parameters in JSON, each followed by a comma.
     parameters: String,
     parameter_count: usize,
+    /// How much the change adds to the size of a write.
+    pub bytes: usize,
 }
 
 impl Change {
-    /// Returns how much the change adds to the size of a write at most, if it follows `previous`.
-    pub fn estimate_bytes(&self, previous: Option<&Self>) -> usize {
-        let row_bytes = self.sql.len() + self.parameters.len() + self.parameter_count * PARAMETER_BYTES;
-        if previous.is_some_and(|previous| previous.shares_statement(self)) {
-            return row_bytes;
+    /// Sets `bytes` for a change that follows `previous`.
+    pub fn estimate_bytes(&mut self, previous: Option<&Self>) {
+        self.bytes = self.sql.len() + self.parameters.len() + self.parameter_count * PARAMETER_BYTES;
+        if !previous.is_some_and(|previous| previous.shares_statement(self)) {
+            self.bytes += self.template.head.len() + self.template.tail.len() + STATEMENT_BYTES;
         }
-        row_bytes + self.template.head.len() + self.template.tail.len() + STATEMENT_BYTES
     }
 
     fn shares_statement(&self, next: &Self) -> bool {
-        let has_one_row = matches!(
-            self.template.action,
-            Action::UpdateExact | Action::UpdateIfExact | Action::DeleteExact
-        );
-        Rc::ptr_eq(&self.template, &next.template) && !has_one_row
+        let exact_actions = [Action::UpdateExact, Action::UpdateIfExact, Action::DeleteExact];
+        Rc::ptr_eq(&self.template, &next.template) && !exact_actions.contains(&self.template.action)
     }
 
     fn push_tuple<'v>(&mut self, values: impl Iterator<Item = &'v Operand>) {
@@ -209,13 +207,10 @@ pub struct ChangeBuilder<'s> {
 
 impl<'s> ChangeBuilder<'s> {
     pub fn new(selection: &'s Selection) -> Self {
-        let name = selection
-            .source_column
-            .as_ref()
-            .map(|(_, name)| CellValue::Text(name.into()));
+        let to_operand = |(_, name): &(_, String)| Operand::from(&CellValue::Text(name.into()));
         Self {
             selection,
-            source_name: name.as_ref().map(Operand::from),
+            source_name: selection.source_column.as_ref().map(to_operand),
             templates: Vec::new(),
         }
     }
@@ -227,12 +222,10 @@ impl<'s> ChangeBuilder<'s> {
             sql: String::new(),
             parameters: String::new(),
             parameter_count: 0,
+            bytes: 0,
         };
-        let values = if action == Action::Delete {
-            &row.key
-        } else {
-            &row.values
-        };
+        let is_key_only = action == Action::Delete;
+        let values = if is_key_only { &row.key } else { &row.values };
         change.push_tuple(self.source_name.iter().chain(values));
         if matches!(action, Action::UpdateExact | Action::UpdateIfExact) {
             change.sql += &format!(" WHERE ({}) IS ", self.format_columns(row));
@@ -303,27 +296,20 @@ pub fn combine(changes: &[Change]) -> impl Iterator<Item = Statement> {
     let runs = changes.chunk_by(Change::shares_statement);
     let chunks = runs.flat_map(|run| run.chunks((PARAMETERS_MAX / run[0].parameter_count.max(1)).max(1)));
     chunks.map(|rows| {
-        let Template {
-            table_index,
-            action,
-            head,
-            tail,
-            ..
-        } = &*rows[0].template;
+        let template = &rows[0].template;
         let tuples = Vec::from_iter(rows.iter().map(|row| row.sql.as_str())).join(",");
         let parameters = String::from_iter(rows.iter().map(|row| row.parameters.as_str()));
         // A trigger or a constraint of the target could otherwise ignore a row.
-        let condition = match action {
+        let condition = match template.action {
             Action::InsertIfMissing | Action::UpdateIfExact | Action::Delete => String::new(),
             _ => format!(r#","rows":{}"#, rows.len()),
         };
-        let sql = json!(format!("{head}{tuples}{tail}"));
+        let sql = json!(format!("{}{tuples}{}", template.head, template.tail));
+        let parameters = parameters.trim_end_matches(',');
+        let is_optional = template.action == Action::InsertIfMissing;
         Statement {
-            json: format!(
-                r#"{{"sql":{sql},"params":[{}]{condition}}}"#,
-                parameters.trim_end_matches(',')
-            ),
-            optional_rows: (*action == Action::InsertIfMissing).then_some((*table_index, rows.len() as u64)),
+            json: format!(r#"{{"sql":{sql},"params":[{parameters}]{condition}}}"#),
+            optional_rows: is_optional.then_some((template.table_index, rows.len() as u64)),
         }
     })
 }

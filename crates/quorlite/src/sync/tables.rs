@@ -4,6 +4,7 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use serde_json::{Value, json};
 
 use crate::report::print_notice;
+use crate::results::text_at;
 use crate::sync::arguments::SyncArguments;
 use crate::sync::cluster::{Cluster, Retryable};
 use crate::syntax::{list_changed_names, quote_identifier, quote_literal};
@@ -60,25 +61,22 @@ impl Table {
         let mut key = Vec::from_iter(rows.iter().filter(|row| row[3] != 0));
         key.sort_by_key(|row| row[3].as_u64());
         // ANY keeps values only in a STRICT table. A restricted user cannot look that up.
-        let is_any = |row: &Vec<Value>| to_text(&row[1]).eq_ignore_ascii_case("any");
+        let is_any = |row: &Vec<Value>| text_at(row, 1).eq_ignore_ascii_case("any");
         let select_strict = format!("SELECT strict FROM pragma_table_list({literal})");
         let is_strict =
             rows.iter().any(is_any) && cluster.query_if_permitted(&select_strict)? != Some(vec![vec![json!(0)]]);
+        let to_name = |row: &Vec<Value>| text_at(row, 0).to_owned();
         let to_column = |row: &Vec<Value>| Column {
-            name: to_text(&row[0]),
-            declared_type: if is_strict && is_any(row) {
-                String::new()
-            } else {
-                to_text(&row[1])
-            },
+            name: to_name(row),
+            declared_type: if is_strict && is_any(row) { "" } else { text_at(row, 1) }.to_owned(),
             is_generated: row[2] != 0,
         };
         Ok((!rows.is_empty()).then(|| Self {
             name: name.to_owned(),
-            key: key.into_iter().map(|row| to_text(&row[0])).collect(),
-            nocase_key: nocase_key.iter().map(|row| to_text(&row[0])).collect(),
+            key: key.into_iter().map(to_name).collect(),
+            nocase_key: nocase_key.iter().map(to_name).collect(),
             columns: rows.iter().map(to_column).collect(),
-            target_columns: rows.iter().map(|row| to_text(&row[0])).collect(),
+            target_columns: rows.iter().map(to_name).collect(),
         }))
     }
 
@@ -153,10 +151,8 @@ impl Selection {
 
     /// Fails unless `copy`, a table of the target, stores the rows of `table` unchanged.
     fn check_copy(&self, table: &Table, copy: &Table) -> Result<()> {
-        for Column {
-            name, declared_type, ..
-        } in table.stored_columns()
-        {
+        for column in table.stored_columns() {
+            let (name, declared_type) = (&column.name, &column.declared_type);
             let Some(other) = copy.find_column(name).filter(|column| !column.is_generated) else {
                 bail!("the column {name} is missing; add it");
             };
@@ -191,7 +187,7 @@ pub fn select(arguments: &SyncArguments, source: &Cluster) -> Result<Selection> 
             .query_if_permitted("SELECT name, type FROM pragma_table_list WHERE name NOT GLOB 'sqlite_*' ORDER BY 1")?;
         let ignored = selection.ignored.insert(Vec::new());
         for row in rows.context("the source's user is not permitted to list the tables; use --tables")? {
-            let name = to_text(&row[0]);
+            let name = text_at(&row, 0).to_owned();
             match row[1].as_str() {
                 // Each cluster has its own history of migrations.
                 Some("table") if name != POSITION_TABLE && name != "quorlite_migrations" => names.push(name),
@@ -221,13 +217,11 @@ pub fn select(arguments: &SyncArguments, source: &Cluster) -> Result<Selection> 
             quote_identifier(&name)
         ))?;
         ensure!(
-            !table.key.is_empty() && !plan.iter().any(|step| to_text(&step[3]).starts_with("SCAN t VIRTUAL")),
+            !table.key.is_empty() && !plan.iter().any(|step| text_at(step, 3).starts_with("SCAN t VIRTUAL")),
             "{name} is not an ordinary table with a primary key; add a key, or select other tables with --tables"
         );
-        if let Some(column) = arguments
-            .source_column
-            .as_ref()
-            .filter(|column| table.find_column(column).is_some())
+        if let Some(column) = &arguments.source_column
+            && table.find_column(column).is_some()
         {
             bail!("the table {name} already has a column {column}; choose another --source-column");
         }
@@ -283,8 +277,8 @@ fn check_triggers(selection: &Selection, target: &Cluster) -> Result<()> {
     // A restricted user cannot see the triggers.
     let triggers = target.query_if_permitted("SELECT name, sql FROM sqlite_schema WHERE type = 'trigger'")?;
     for row in triggers.unwrap_or_default() {
-        for name in list_changed_names(&to_text(&row[1])) {
-            let trigger = to_text(&row[0]);
+        for name in list_changed_names(text_at(&row, 1)) {
+            let trigger = text_at(&row, 0);
             ensure!(
                 selection.find_table(&name).is_none(),
                 "the target's trigger {trigger} writes the synced table {name}; drop the trigger"
@@ -306,8 +300,4 @@ fn find_affinity(declared_type: &str) -> &'static str {
         () if contains(&["REAL", "FLOA", "DOUB"]) => "REAL",
         () => "NUMERIC",
     }
-}
-
-fn to_text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
 }

@@ -12,7 +12,7 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, anyhow};
+use anyhow::{Result, anyhow, bail};
 use ring::rand::SystemRandom;
 use serde_json::{Value, json};
 
@@ -20,7 +20,7 @@ use crate::report::print_notice;
 use crate::sync::cluster::{Cluster, Retryable};
 use crate::sync::feed::Position;
 use crate::sync::statements::{Action, Change, ChangeBuilder, Operand, Row, Statement, combine};
-use crate::sync::tables::Selection;
+use crate::sync::tables::{Selection, Table};
 use crate::syntax::quote_literal;
 
 /// How long a change waits for others to share its request.
@@ -124,16 +124,11 @@ impl<'a> TargetWriter<'a> {
         let (columns, source) = (COLUMNS.join(", "), quote_literal(&self.source_name));
         let sql = format!("SELECT table_name, {columns} FROM quorlite_sync WHERE source = {source}");
         let rows = self.cluster.query(&sql)?;
-        let find = |name: &str| {
-            let row = rows.iter().find(|row| row[0] == name.to_ascii_lowercase())?;
-            Some(Value::from_iter(COLUMNS.into_iter().zip(row[1..].iter().cloned())))
+        let find = |table: &Table| {
+            let row = rows.iter().find(|row| row[0] == table.name.to_ascii_lowercase());
+            row.map_or(Value::Null, |row| COLUMNS.into_iter().zip(row[1..].to_vec()).collect())
         };
-        Ok(self
-            .selection
-            .tables
-            .iter()
-            .map(|table| find(&table.name).unwrap_or_default())
-            .collect())
+        Ok(self.selection.tables.iter().map(find).collect())
     }
 
     pub fn position(&self) -> &Position {
@@ -161,8 +156,9 @@ impl<'a> TargetWriter<'a> {
 
     /// Adds a change, and first sends earlier changes if the request would be too large.
     pub fn push(&mut self, table_index: usize, action: Action, row: &Row<'_>, previous: &[Operand]) -> Result<()> {
-        let change = self.builder.build(table_index, action, row, previous);
-        let bytes = change.estimate_bytes(self.changes.last());
+        let mut change = self.builder.build(table_index, action, row, previous);
+        change.estimate_bytes(self.changes.last());
+        let bytes = change.bytes;
         if self.bytes + bytes > self.bytes_max {
             self.send_complete_writes()?;
         }
@@ -178,10 +174,9 @@ impl<'a> TargetWriter<'a> {
     /// Records that all changes up to `position` have been pushed.
     pub fn complete_write(&mut self, position: Position) {
         self.progress.position = position;
-        self.progress
-            .tables
-            .iter_mut()
-            .for_each(|table| table.applied_changes = 0);
+        for table in &mut self.progress.tables {
+            table.applied_changes = 0;
+        }
         self.complete = Some((self.changes.len(), self.progress.clone()));
         if !self.changes.is_empty() {
             self.due_at = self.due_at.min(Instant::now() + BATCH_DELAY);
@@ -190,9 +185,8 @@ impl<'a> TargetWriter<'a> {
 
     /// Returns how long [`Self::send_complete_writes`] can wait, or `None` if it has nothing to send.
     pub fn time_until_due(&self) -> Option<Duration> {
-        self.complete
-            .as_ref()
-            .map(|_| self.due_at.saturating_duration_since(Instant::now()))
+        let wait = self.due_at.saturating_duration_since(Instant::now());
+        self.complete.is_some().then_some(wait)
     }
 
     pub fn send_complete_writes(&mut self) -> Result<()> {
@@ -226,11 +220,8 @@ impl<'a> TargetWriter<'a> {
         let random = ring::rand::generate::<[u8; 8]>(&SystemRandom::new());
         let write_id = hex::encode(random.map_err(|_| anyhow!("no random numbers are available"))?.expose());
         let (mut body, mut optional_rows) = (String::new(), Vec::new());
-        for statement in self
-            .format_progress(progress, &write_id)
-            .into_iter()
-            .chain(combine(&self.changes[..count]))
-        {
+        let updates = self.format_progress(progress, &write_id);
+        for statement in updates.into_iter().chain(combine(&self.changes[..count])) {
             body.extend([if body.is_empty() { "[" } else { "," }, &statement.json]);
             optional_rows.push(statement.optional_rows);
         }
@@ -244,14 +235,7 @@ impl<'a> TargetWriter<'a> {
             }
         }
         self.write_ids.fill(Some(write_id));
-        self.changes.drain(..count);
-        let previous = [None].into_iter().chain(self.changes.iter().map(Some));
-        self.bytes = self
-            .changes
-            .iter()
-            .zip(previous)
-            .map(|(change, previous)| change.estimate_bytes(previous))
-            .sum();
+        self.bytes -= self.changes.drain(..count).map(|change| change.bytes).sum::<usize>();
         self.sent_count += count;
         self.due_at = Instant::now() + IDLE_INTERVAL;
         Ok(())
@@ -307,17 +291,14 @@ impl<'a> TargetWriter<'a> {
             if error.is::<Retryable>() {
                 return Err(error);
             }
-            let stored = Vec::from_iter(
-                self.load_rows()?
-                    .iter()
-                    .map(|row| row["write_id"].as_str().map(str::to_owned)),
-            );
+            let rows = self.load_rows()?;
+            let stored = Vec::from_iter(rows.iter().map(|row| row["write_id"].as_str().map(str::to_owned)));
             return match stored.first() {
                 Some(Some(id)) if id == write_id => Ok(Vec::new()),
                 _ if stored == self.write_ids => Err(error),
-                _ => Err(
-                    Retryable::Outdated("the position in quorlite_sync was changed by someone else".to_owned()).into(),
-                ),
+                _ => bail!(Retryable::Outdated(
+                    "the position in quorlite_sync was changed by someone else".to_owned()
+                )),
             };
         }
     }

@@ -1,5 +1,6 @@
 //! Tests `quorlite sync --once` between two nodes. tests/cluster/test_sync.py adds crashes and partitions.
 
+use std::io::Write as _;
 use std::process::Command;
 
 use launcher::Node;
@@ -368,4 +369,59 @@ fn tables_that_cannot_be_synced_exactly_are_rejected() {
             .execute(&format!("DROP TABLE IF EXISTS t; CREATE TABLE t{definition}"));
         pair.assert_stops("--tables t", cause);
     }
+}
+
+#[test]
+fn restricted_user_stops_at_a_missing_grant() {
+    let mut users = tempfile::NamedTempFile::new().unwrap();
+    let text = r#"[{"username": "admin", "password": "x", "perms": ["all"]}, {"username": "*", "perms": ["ready"]},
+        {"username": "device", "token_hash": "b46c09677343261f0b439a472422225e3a230c9c094d6ab16762e2036b597053",
+         "perms": ["t:insert", "t:update", "quorlite_sync:select", "quorlite_sync:insert", "quorlite_sync:update"]}]"#;
+    users.write_all(text.as_bytes()).unwrap();
+    let pair = Pair {
+        source: Node::start(),
+        target: Node::start_with(&["-auth", users.path().to_str().unwrap()]),
+    };
+    let run_as_admin = |sql: &str| {
+        pair.target
+            .shell_command(&["-u", "admin:x", "--csv", "-e", sql])
+            .output()
+            .unwrap()
+    };
+    let options = format!(
+        "{AS_DEVICE} --target-token-file {}",
+        pair.target.write_file("token", "t0ken")
+    );
+    pair.source
+        .execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v); INSERT INTO t VALUES(1, 'a')");
+    let (_, messages) = pair.try_sync(&options);
+    let (_, definitions) = messages.split_once("have an administrator run: ").expect(&messages);
+    assert!(run_as_admin(definitions).status.success(), "{definitions}");
+    pair.sync(&options);
+    pair.source.execute("UPDATE t SET v = 'b'");
+    pair.sync(&options);
+
+    // After a copy has kept rows, an update must compare the target's values.
+    pair.sync(&format!("{options} --copy"));
+    pair.source.execute("UPDATE t SET v = 'c'");
+    pair.assert_stops(&options, "t:select");
+    pair.sync(&format!("{options} --copy --overwrite"));
+    pair.source.execute("UPDATE t SET v = v || 'd'");
+    pair.sync(&options);
+    assert_eq!(run_as_admin("SELECT v FROM t").stdout, b"v\ncd\n");
+}
+
+#[test]
+fn writes_shrink_if_the_target_lacks_memory() {
+    let pair = Pair {
+        source: Node::start(),
+        target: Node::start_with(&["-memory-limit", "64MiB"]),
+    };
+    pair.source.execute("CREATE TABLE t(id INTEGER PRIMARY KEY)");
+    pair.sync("");
+    let blobs = ["randomblob(1000000)"; 100].join(", ");
+    pair.target
+        .execute(&format!("CREATE TRIGGER a AFTER INSERT ON t BEGIN SELECT {blobs}; END"));
+    pair.source.execute("INSERT INTO t VALUES(1)");
+    pair.assert_stops("", "the target rejects even the smallest write");
 }

@@ -84,12 +84,9 @@ struct InsertBuilder {
 
 impl InsertBuilder {
     fn new(table: &TargetTable<'_>) -> InsertBuilder {
+        let name = syntax::quote_identifier(table.name);
         InsertBuilder {
-            insert: format!(
-                "INSERT INTO {}({}) VALUES(",
-                syntax::quote_identifier(table.name),
-                table.plan.column_list()
-            ),
+            insert: format!("INSERT INTO {name}({}) VALUES(", table.plan.column_list()),
             text: String::new(),
         }
     }

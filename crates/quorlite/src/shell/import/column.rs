@@ -181,11 +181,8 @@ impl Column {
                 (kind, &**text, kind != ColumnType::Text && text_round_trips(text))
             }
             Field::Quoted(text) => {
-                if self.expects_numbers && self.first_quoted_text.is_none() {
-                    self.first_quoted_text = Some(Example {
-                        line,
-                        text: (*text).to_owned(),
-                    });
+                if self.expects_numbers {
+                    self.first_quoted_text.get_or_insert_with(|| Example::new(line, text));
                 }
                 (ColumnType::Text, "", true)
             }
@@ -202,11 +199,8 @@ impl Column {
             self.first_inexact_number = Some(text.to_owned());
         }
         let is_long = kind == ColumnType::Integer && text.len() > 15 && self.first_long_integer.is_none();
-        if is_long
-            && text
-                .parse::<i64>()
-                .is_ok_and(|number| number.unsigned_abs() > EXACT_INTEGER_IN_REAL_MAX)
-        {
+        let exceeds_real = |number: i64| number.unsigned_abs() > EXACT_INTEGER_IN_REAL_MAX;
+        if is_long && text.parse().is_ok_and(exceeds_real) {
             self.first_long_integer = Some(text.to_owned());
         }
     }
@@ -217,11 +211,8 @@ impl Column {
         }
         let is_plain = kind == ColumnType::Real || is_plain_number(text);
         self.marks.add(text, is_plain, line);
-        if !is_plain && self.first_unquoted_text.is_none() {
-            self.first_unquoted_text = Some(Example {
-                line,
-                text: text.to_owned(),
-            });
+        if !is_plain {
+            self.first_unquoted_text.get_or_insert_with(|| Example::new(line, text));
         }
     }
 

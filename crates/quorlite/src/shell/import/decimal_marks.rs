@@ -12,6 +12,13 @@ pub struct Example {
     pub text: String,
 }
 
+impl Example {
+    pub fn new(line: u64, text: &str) -> Example {
+        let text = text.to_owned();
+        Example { line, text }
+    }
+}
+
 /// What the unquoted cells of a column show about its decimal mark.
 #[derive(Debug, Default, Clone)]
 pub struct MarkEvidence {
@@ -67,10 +74,7 @@ impl MarkEvidence {
         if is_plain && self.needs_point {
             return;
         }
-        let example = || Example {
-            line,
-            text: text.to_owned(),
-        };
+        let example = || Example::new(line, text);
         match (DecimalMark::Point.normalize(text), DecimalMark::Comma.normalize(text)) {
             (None, None) => {
                 self.first_text.get_or_insert_with(example);

@@ -100,11 +100,8 @@ impl RecordReader {
     pub fn read_record(&mut self) -> io::Result<bool> {
         loop {
             let start = self.parser.position().clone();
-            match self
-                .parser
-                .read_record(&mut self.record.fields)
-                .map_err(csv::Error::into_kind)
-            {
+            let outcome = self.parser.read_record(&mut self.record.fields);
+            match outcome.map_err(csv::Error::into_kind) {
                 Ok(true) => {}
                 Ok(false) => return Ok(false),
                 Err(ErrorKind::Io(error)) => return Err(error),
@@ -170,25 +167,17 @@ impl RecordReader {
 
     /// Returns the fields of the current record.
     pub fn fields(&self) -> Vec<Field<'_>> {
-        let fields = self
-            .record
-            .fields
-            .iter()
-            .zip(&self.record.is_quoted)
-            .map(|(text, &is_quoted)| {
-                if is_quoted && self.dialect.quotes_mean_text {
-                    return Field::Quoted(text);
-                }
-                let text = if self.dialect.is_padded && !is_quoted {
-                    text.trim()
-                } else {
-                    text
-                };
+        let mut fields = Vec::with_capacity(self.record.fields.len());
+        for (text, &is_quoted) in self.record.fields.iter().zip(&self.record.is_quoted) {
+            let is_padded = self.dialect.is_padded && !is_quoted;
+            let text = if is_padded { text.trim() } else { text };
+            fields.push(if is_quoted && self.dialect.quotes_mean_text {
+                Field::Quoted(text)
+            } else {
                 parse_unquoted_field(text).map_or(Field::Untyped(text.into()), Field::Typed)
             });
-        let mut collected = Vec::with_capacity(self.record.fields.len());
-        collected.extend(fields);
-        collected
+        }
+        fields
     }
 
     /// Returns whether the text so far has more lines than records with content.

@@ -1,12 +1,11 @@
 //! The second pass of an import, which sends the rows in one request or through a staging table.
 
-use std::io;
 use std::sync::Arc;
 
 use crate::admin::settings::fetch_settings;
 use crate::client::upload::{ProgressBar, ProgressCounter, ProgressUnit, Upload};
 use crate::client::{ClientError, OutgoingRequest, RequestTimeout, WRITE_BYTES_MAX};
-use crate::results::{self, CellValue, ResultSink, ResultSummary};
+use crate::results::SqlResponse;
 use crate::shell::import::batch::{Batch, BatchLimit, TargetTable};
 use crate::shell::import::plan::ImportPlan;
 use crate::shell::import::source::{ImportFile, RowReader};
@@ -70,37 +69,31 @@ impl Import<'_> {
         self.counter.reset();
         let _progress = ProgressBar::show(&self.counter);
         let name = format!("{table}{STAGING_TABLE_INFIX}{}", std::process::id());
+        let (from, to) = (syntax::quote_identifier(&name), syntax::quote_identifier(table));
+        let columns = self.plan.column_list();
         let create = if is_new {
             self.plan.create_table_sql(&name)
         } else {
             // Declare the staging table's columns without types, so that SQLite does not convert the values before they
             // are copied into the existing table.
-            format!(
-                "CREATE TABLE {}({})",
-                syntax::quote_identifier(&name),
-                self.plan.column_list()
-            )
+            format!("CREATE TABLE {from}({columns})")
         };
         let result = self.fill_staging_table(session, &name, create).and_then(|()| {
-            let from = syntax::quote_identifier(&name);
-            let to = syntax::quote_identifier(table);
-            let columns = self.plan.column_list();
             let copy = format!("INSERT INTO {to}({columns}) SELECT {columns} FROM {from}");
             let remove = format!("DROP TABLE {from}");
-            let outcome = if is_new && may_capture_changes(session)? {
+            let create = self.plan.create_table_sql(table);
+            let rename = make_json_body(&[&format!("ALTER TABLE {from} RENAME TO {to}")]);
+            let outcome = if !is_new {
+                run_atomically(session, &[&copy, &remove])
+            } else if may_capture_changes(session)? {
                 // A consumer that selects the target by its name would never receive the rows of a renamed table.
-                run_atomically(session, &[&self.plan.create_table_sql(table), &copy, &remove])
-            } else if is_new {
-                // SQLite renames no table while any view or trigger is invalid, e.g. because it reads a missing table.
-                match execute_transaction(
-                    session,
-                    make_json_body(&[&format!("ALTER TABLE {from} RENAME TO {to}")]),
-                ) {
-                    Ok(Some(_)) => run_atomically(session, &[&self.plan.create_table_sql(table), &copy, &remove]),
+                run_atomically(session, &[&create, &copy, &remove])
+            } else {
+                match execute_transaction(session, rename) {
+                    // SQLite renames no table while any view or trigger is invalid, e.g. because it reads a missing table.
+                    Ok(Some(_)) => run_atomically(session, &[&create, &copy, &remove]),
                     outcome => outcome.map(drop),
                 }
-            } else {
-                run_atomically(session, &[&copy, &remove])
             };
             session.warn_if_outcome_is_unknown("import", outcome)
         });
@@ -108,10 +101,7 @@ impl Import<'_> {
             // Drop the staging table, and report the original error even if that fails. `.doctor` and later imports
             // recognize a leftover staging table by its name.
             session.client.catch_interrupts();
-            let _ = run_atomically(
-                session,
-                &[&format!("DROP TABLE IF EXISTS {}", syntax::quote_identifier(&name))],
-            );
+            let _ = run_atomically(session, &[&format!("DROP TABLE IF EXISTS {from}")]);
         }
         result
     }
@@ -236,30 +226,12 @@ fn execute_transaction(session: &Session, upload: Upload) -> Result<Option<(usiz
     let request = OutgoingRequest::post("db/execute?transaction", upload)
         .with_timeout(RequestTimeout::None)
         .in_session(&session.transaction.headers);
-    let mut first = FirstErrorSink::default();
-    results::parse_response(session.client.fetch(&request)?, &mut first)?;
-    Ok(first.error)
-}
-
-/// Records the first error in a response.
-#[derive(Default)]
-struct FirstErrorSink {
-    result_count: usize,
-    error: Option<(usize, String)>,
-}
-
-impl ResultSink for FirstErrorSink {
-    fn push_row(&mut self, _cells: &[CellValue<'_>]) -> io::Result<()> {
-        Ok(())
+    let response: SqlResponse = session.client.fetch(&request)?.parse()?;
+    if let Some(error) = response.error {
+        return Err(ClientError::from_failed_request(error, response.code.as_deref()));
     }
-
-    fn end_result(&mut self, summary: ResultSummary) -> io::Result<()> {
-        if let (None, Some(error)) = (&self.error, summary.error) {
-            self.error = Some((self.result_count, error));
-        }
-        self.result_count += 1;
-        Ok(())
-    }
+    let mut results = response.results.into_iter().enumerate();
+    Ok(results.find_map(|(index, result)| Some((index, result.error?))))
 }
 
 /// Returns false if the cluster setting `changes` is known to be off. Not every user may read the settings.

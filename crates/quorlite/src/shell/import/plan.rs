@@ -51,14 +51,9 @@ impl ImportPlan {
             return quoted;
         };
         // Many programs write TSV without quoting, so a leading quote may be part of the data.
-        let is_quoting_unlikely = quoted
-            .as_ref()
-            .map_or(true, |plan| plan.quote_evidence.has_needless_quotes);
-        if !is_quoting_unlikely
-            && !quoted
-                .as_ref()
-                .is_ok_and(|plan| plan.quote_evidence.has_multiline_fields)
-        {
+        let evidence = quoted.as_ref().ok().map(|plan| &plan.quote_evidence);
+        let is_quoting_unlikely = evidence.is_none_or(|evidence| evidence.has_needless_quotes);
+        if !is_quoting_unlikely && !evidence.is_some_and(|evidence| evidence.has_multiline_fields) {
             return quoted;
         }
         source.format = Format::Delimited(Dialect {
@@ -87,17 +82,15 @@ impl ImportPlan {
             return Ok(plan);
         };
         let file = FileEvidence::collect(plan.columns.iter().map(|column| &column.marks), dialect.separator);
+        let chosen_mark = source.options.decimal_mark;
         let notations = Vec::from_iter(plan.columns.iter().map(|column| {
             // A date or JSON column keeps its text, and so does a new column that has other text too.
             let may_have_numbers = column.declared_type().is_empty() && column.marks.first_text.is_none();
             if column.is_skipped || !column.expects_numbers && !may_have_numbers {
                 return Notation::Plain;
             }
-            column.marks.choose_notation(
-                source.options.decimal_mark,
-                file,
-                column.declared_type().contains("INT"),
-            )
+            let is_integer = column.declared_type().contains("INT");
+            column.marks.choose_notation(chosen_mark, file, is_integer)
         }));
         let marks = Vec::from_iter(notations.iter().map(|notation| match notation {
             Notation::Formatted(mark) => Some(*mark),
@@ -106,12 +99,8 @@ impl ImportPlan {
         if marks.iter().any(Option::is_some) {
             plan = Self::scan_rows(source, declared, &marks)?;
         }
-        for (column, notation) in plan
-            .columns
-            .iter_mut()
-            .zip(notations)
-            .filter(|(column, _)| !column.is_skipped)
-        {
+        let columns = plan.columns.iter_mut().zip(notations);
+        for (column, notation) in columns.filter(|(column, _)| !column.is_skipped) {
             plan.notes.extend(apply_notation(source, column, notation)?);
             plan.notes.extend(check_text_in_number_column(source, column)?);
         }
@@ -126,15 +115,12 @@ impl ImportPlan {
     ) -> Result<ImportPlan, ClientError> {
         let mut rows = source.open()?;
         let mut names = rows.list_column_names();
+        let describe_title = |line| format!("skipping the title above the header on line {line}");
         let mut plan = ImportPlan {
             columns: Vec::new(),
             rows: 0,
             null: source.options.null.clone(),
-            notes: Vec::from_iter(
-                source
-                    .line_after_title
-                    .map(|line| format!("skipping the title above the header on line {line}")),
-            ),
+            notes: Vec::from_iter(source.line_after_title.map(describe_title)),
             quote_evidence: QuoteEvidence::default(),
         };
         loop {
@@ -195,12 +181,8 @@ impl ImportPlan {
 
     /// Returns the statement that creates a table for these columns.
     pub fn create_table_sql(&self, table: &str) -> String {
-        let columns: Vec<String> = self.inserted_columns().map(Column::definition).collect();
-        format!(
-            "CREATE TABLE {}({})",
-            syntax::quote_identifier(table),
-            columns.join(", ")
-        )
+        let columns = Vec::from_iter(self.inserted_columns().map(Column::definition)).join(", ");
+        format!("CREATE TABLE {}({columns})", syntax::quote_identifier(table))
     }
 
     pub fn inserted_columns(&self) -> impl Iterator<Item = &Column> {
@@ -209,11 +191,8 @@ impl ImportPlan {
 
     /// Returns the quoted, comma-separated names of the inserted columns.
     pub fn column_list(&self) -> String {
-        let names: Vec<String> = self
-            .inserted_columns()
-            .map(|column| syntax::quote_identifier(&column.name))
-            .collect();
-        names.join(",")
+        let quote_name = |column: &Column| syntax::quote_identifier(&column.name);
+        Vec::from_iter(self.inserted_columns().map(quote_name)).join(",")
     }
 
     /// Returns the number of rows per INSERT statement.
