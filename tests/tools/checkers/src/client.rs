@@ -202,10 +202,12 @@ impl<T: Transport> WorkloadClient<T> {
             return;
         };
         self.transport.counts().add("idempotency keys replayed");
-        let replayed = RetryResult { last, is_certain: true }.outcome(effect);
+        let retried = RetryResult { last, is_certain: true };
+        let replayed = retried.outcome(effect);
         if !matches!(replayed, Outcome::Acknowledged { value, .. } if value == original) {
             self.transport.fail(format!(
-                "write {key} was acknowledged with {original:?}, but a retry with the same key returned {replayed:?}"
+                "write {key} was acknowledged with {original:?}, but a retry with the same key returned {:?}",
+                retried.last
             ));
         }
     }

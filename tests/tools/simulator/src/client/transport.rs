@@ -84,6 +84,8 @@ impl SimTransport {
             _ if !process.is_alive() => AttemptResult::Unknown,
             // A resend over HTTP has failed, and has made sure that no attempt takes effect.
             Ok(reply) if reply.outcome() == ReplyOutcome::Aborted => AttemptResult::Rejected,
+            // The leader's clock is far ahead. Over HTTP, this is an unknown outcome too.
+            Ok(reply) if reply.outcome() == ReplyOutcome::KeyExpired => AttemptResult::Unknown,
             Ok(reply) => {
                 self.leader_hint = machine_id;
                 let results = StatementResults {
