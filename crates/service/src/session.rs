@@ -81,6 +81,9 @@ pub struct Session<'r> {
     /// Whether the session runs no writes after the current call of [`Self::run`], which may then leave TEMP tables
     /// behind.
     pub is_last_request: bool,
+    /// Whether the current call of [`Self::run`] is for a [chain](store::node::transaction::RequestOptions::is_chain),
+    /// which requires [`Self::can_run_chain`].
+    pub is_chain: bool,
     /// Whether the client can find out that a failed statement has ended its transaction.
     pub can_report_autocommit: bool,
     /// The consistency of the read-only transactions that this request begins, and of the statements that it describes.
@@ -101,6 +104,7 @@ impl<'r> Session<'r> {
             caller,
             state,
             is_last_request: false,
+            is_chain: false,
             can_report_autocommit: true,
             consistency: ReadConsistency::linearizable(),
             keyed: None,
@@ -111,6 +115,12 @@ impl<'r> Session<'r> {
     /// committed it; see [`KeyedRequest::skip_committed_transaction`].
     pub fn is_skipping_transaction(&self) -> bool {
         self.state.transaction.is_some() && self.keyed.as_ref().is_some_and(|keyed| keyed.is_committed_earlier())
+    }
+
+    /// Returns whether this node owns the open transaction, and would add no statements of its own to a request.
+    pub fn can_run_chain(&self) -> bool {
+        let is_owner = |token: TransactionToken| token.node == self.service.node().peer().id.0;
+        self.state.transaction.is_some_and(is_owner) && !self.state.has_unsent_settings
     }
 
     /// Records that the front end has skipped a write because of its condition.
@@ -587,6 +597,7 @@ impl<'r> Session<'r> {
             busy_timeout_ms: self.state.busy_timeout_ms,
             number: self.keyed.as_ref().map_or(0, |_| number),
             timings: sql.timings,
+            is_chain: self.is_chain,
         };
         let ran = if self
             .keyed

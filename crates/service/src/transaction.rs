@@ -526,6 +526,7 @@ impl Transactions {
                     busy_timeout_ms: request.busy_timeout_ms,
                     client: caller.client,
                     row_spool: spool.map(|spool| spool as _),
+                    is_chain: request.is_chain,
                 };
                 transaction.set_author(caller.to_author());
                 let running = transaction.run(request.statements.clone(), options);

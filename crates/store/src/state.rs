@@ -25,7 +25,7 @@ pub(crate) mod apply_wait;
 pub(crate) struct NodeState {
     /// The last applied index, published after the SQLite commit.
     pub applied: watch::Sender<u64>,
-    /// Ends the pause in which a follower collects entries for its next batch.
+    /// Ends a delay in which a follower collects entries for its next batch, or the leader for its next proposal.
     pub apply_request: Notify,
     /// Index of the last entry that Raft has delivered to the state machine. This index keeps advancing during a
     /// quarantine, while `applied` does not.

@@ -641,7 +641,9 @@ pub fn add_reply(reply: &WriteReply, kinds: &[StatementKind], results: &mut Resu
     // A statement is not rolled back just because its result cannot be encoded, so the error message must make clear
     // that the statement was executed.
     let effect = match (kinds, is_applied) {
-        ([_, _, ..], true) => "the transaction was committed, but the rows of this statement could not be returned",
+        ([_, _, ..], true) if reply.index > 0 => {
+            "the transaction was committed, but the rows of this statement could not be returned"
+        }
         _ => "the statement was executed, but its rows could not be returned",
     };
     for (result, kind) in reply.outcomes.iter().zip(kinds) {

@@ -5,20 +5,23 @@
 //!
 //! A batch is run one step at a time, except that a block from BEGIN to COMMIT is sent as one atomic request. libSQL
 //! clients send such a block for `client.batch()`. As an atomic request, it needs only one log entry and no interactive
-//! transaction.
+//! transaction. Inside an interactive transaction, a *chain* of writes that each require the success of the previous one,
+//! as in `executemany`, is passed to the transaction in groups, because a thread switch costs more than a small write.
 
 use std::collections::BTreeMap;
+use std::mem;
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use memory::{OutputBuffer, Reservation, Share};
+use prost::Message;
 use protocol::error::{SQLITE_MISUSE, SqlError};
 use protocol::request::{RequestKind, Statement};
 use protocol::rows::RowEncoder;
 use serde::{Deserialize, Serialize};
 use service::read::run_cpu_bound;
 use service::session::{AttemptError, KeyedRequest, Session, SessionState, SqlResponse, is_write};
-use service::{Caller, Error, FailureKind, ReadConsistency, Service, SqlRequest};
+use service::{Caller, Error, FailureKind, ReadConsistency, Service, SqlRequest, WriteOutcome};
 use sql_syntax::{BeginMode, Control, Setting, StatementKind};
 use store::Node;
 use tokio::task::coop;
@@ -37,13 +40,18 @@ use crate::request::ApiRequest;
 const ABANDONED_TRANSACTION_MESSAGE: &str = "cannot write because this request closes its stream without COMMIT, which rolls back the open transaction; \
      commit before you close the stream, and in JavaScript use @libsql/client instead of the libsql package";
 
-/// How a group of statements runs if no interactive transaction is open.
+/// The maximum size of the statements in one group of a chain, which are copied.
+const CHAIN_BYTES_MAX: usize = 256 * 1024;
+
+/// How a group of statements runs.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Grouping {
-    /// A single statement in autocommit mode, in which `OR FAIL` keeps the rows before the failure.
+    /// A single statement. In autocommit mode, `OR FAIL` keeps the rows before the failure.
     Statement,
     /// Any number of statements in one transaction, which a failure rolls back.
     Transaction,
+    /// Writes in an interactive transaction, of which only a prefix may run and receive results.
+    Chain,
 }
 
 /// A Hrana stream, while one request is being handled.
@@ -401,6 +409,8 @@ impl<'r> HranaStream<'r> {
         let validate = |step: BatchStep| (step.condition, validate_statement(step.statement));
         let steps: Vec<ValidatedStep> = run_cpu_bound(cost, || steps.into_iter().map(validate).collect());
         let mut steps = steps.into_iter();
+        // A group can end early, e.g. at each RETURNING, so its length follows the length of the previous one.
+        let mut chain_length_max = 16;
         while let Some((condition, _)) = steps.as_slice().first() {
             let index = results.outcomes.len();
             let is_autocommit = self.is_autocommit();
@@ -416,6 +426,13 @@ impl<'r> HranaStream<'r> {
                 self.session.is_last_request = self.is_closed_next && !steps.as_slice().iter().any(is_write_step);
                 self.run_atomic_block(block, results).await;
                 self.session.is_last_request = false;
+            } else if self.session.can_run_chain()
+                && let Some(chain) = copy_chain(steps.as_slice(), index, chain_length_max)
+            {
+                self.run_group(chain, Grouping::Chain, results).await;
+                let count = results.outcomes.len() - index;
+                steps.nth(count - 1);
+                chain_length_max = 2 * count;
             } else if let Some((_, statement)) = steps.next() {
                 match statement {
                     Ok(statement) => drop(self.run_group(vec![statement], Grouping::Statement, results).await),
@@ -481,7 +498,7 @@ impl<'r> HranaStream<'r> {
             (false, true) => RequestKind::Request,
             (false, false) => RequestKind::Execute,
         };
-        let (statements, kinds): (Vec<Statement>, Vec<StatementKind>) =
+        let (statements, mut kinds): (Vec<Statement>, Vec<StatementKind>) =
             group.into_iter().map(|each| (each.statement, each.kind)).unzip();
         let sql = SqlRequest {
             atomic: grouping == Grouping::Transaction,
@@ -500,7 +517,16 @@ impl<'r> HranaStream<'r> {
             bytes: Vec::with_capacity(RESULTS_CAPACITY),
             is_timed: false,
         };
+        self.session.is_chain = grouping == Grouping::Chain;
         let served = self.session.run(kind, sql, encoder).await;
+        if mem::take(&mut self.session.is_chain) {
+            // The conditions of the remaining steps decide whether they run.
+            kinds.truncate(match served.as_ref().map(|served| &served.response) {
+                Ok(SqlResponse::Reply(reply)) => reply.outcomes.len().max(1),
+                Err(error) if error.outcome() == WriteOutcome::Unknown => kinds.len(),
+                Ok(SqlResponse::Rows(_)) | Err(_) => 1,
+            });
+        }
         self.record_effects(&kinds, served.as_ref().err());
         self.index.record(self.node, &served);
         match served.map(|served| served.response) {
@@ -583,6 +609,26 @@ pub type ValidatedStep = (Option<StepCondition>, Result<ClassifiedStatement, Hra
 fn is_write_step(step: &ValidatedStep) -> bool {
     let (_, statement) = step;
     statement.as_ref().is_ok_and(|statement| is_write(&statement.kind))
+}
+
+/// Copies the first statements of `steps`, if at least two of them form a chain. `first_index` is the position of
+/// `steps[0]` in its batch.
+fn copy_chain(steps: &[ValidatedStep], first_index: usize, length_max: usize) -> Option<Vec<ClassifiedStatement>> {
+    let mut chain = Vec::new();
+    let mut bytes = 0;
+    for (offset, (condition, statement)) in steps.iter().take(length_max).enumerate() {
+        let Ok(statement) = statement else { break };
+        let requires_previous = |condition| matches_condition(condition, &StepCondition::Ok(first_index + offset - 1));
+        bytes += statement.statement.encoded_len() + statement.statement.overhead_bytes();
+        if !matches!(statement.kind, StatementKind::Insert | StatementKind::UpdateOrDelete)
+            || (offset > 0 && !condition.as_ref().is_some_and(requires_previous))
+            || bytes > CHAIN_BYTES_MAX
+        {
+            break;
+        }
+        chain.push(statement.clone());
+    }
+    (chain.len() > 1).then_some(chain)
 }
 
 /// Returns how many of `steps` form a block that can run as one atomic request, if they start with such a block.

@@ -13,6 +13,7 @@ use tokio_tungstenite::{WebSocketStream, client_async};
 use crate::libsql::results::{GroupOutcome, HranaError, ResultFormat, ResultWriter, add_reply};
 use crate::tests::TestServer;
 
+mod chains;
 mod drivers;
 mod resend;
 mod rollback;

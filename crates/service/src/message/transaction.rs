@@ -184,6 +184,10 @@ pub struct TransactionStatements {
     /// Whether the client requested execution times.
     #[prost(bool, tag = "26")]
     pub timings: bool,
+    /// See [`RequestOptions::is_chain`](store::node::transaction::RequestOptions::is_chain). An owner of 0.3.0 would
+    /// continue after an error, so a node sets this only for its own transactions.
+    #[prost(bool, tag = "27")]
+    pub is_chain: bool,
 }
 
 impl TransactionStatements {

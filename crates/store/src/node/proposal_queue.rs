@@ -27,6 +27,7 @@
 
 mod active;
 mod batch;
+mod collection_backoff;
 mod expedite;
 pub(super) mod proposer;
 

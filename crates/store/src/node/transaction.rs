@@ -27,6 +27,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use apply::publisher::Publisher;
 use apply::read_pause::ReadLength;
 use memory::{Exhausted, Reservation, Share};
 use net::BoxFuture;
@@ -73,6 +74,9 @@ const UNCONFIRMED_REASON: &str = "its node is no longer the leader, so the data 
 const UNREPLICATED_REASON: &str = "it read rows whose latest changes could not be replicated in time";
 const TOO_LARGE_REASON: &str = "the transaction's statements exceed 64 MiB; use smaller transactions";
 const OUTCOME_UNKNOWN_REASON: &str = "the outcome of the COMMIT is unknown";
+
+/// A chain starts no further statement after this time, because each one is entitled to the whole execution timeout.
+const CHAIN_TIME_MAX: Duration = Duration::from_millis(5);
 
 /// The concurrency mode that the client selects with BEGIN. The discriminants are part of the wire format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
@@ -142,6 +146,9 @@ pub struct RequestOptions {
     /// Receives the large results of a read-only transaction. The call then returns only the parts of the results that
     /// the spool has not received.
     pub row_spool: Option<Arc<dyn RowSpool>>,
+    /// Whether the statements are a *chain* of separate writes, each of which may run only if the previous one has
+    /// succeeded. The call then runs at least the first one, and returns a result with counters for each one that has run.
+    pub is_chain: bool,
 }
 
 impl RequestOptions {
@@ -154,6 +161,7 @@ impl RequestOptions {
             busy_timeout_ms: None,
             client: None,
             row_spool: None,
+            is_chain: false,
         }
     }
 }
@@ -265,6 +273,7 @@ pub struct Transactions {
     write_lock: Arc<WriteLock>,
     raft_node: Arc<RaftNode>,
     log: Log,
+    publisher: Arc<Publisher>,
     databases: Arc<Databases>,
     state: Arc<NodeState>,
     health: Arc<ReplicaHealth>,
@@ -284,6 +293,7 @@ impl Transactions {
             write_lock: components.write_lock.clone(),
             raft_node: components.consensus.node.clone(),
             log: components.log.clone(),
+            publisher: components.executor.publisher.clone(),
             databases: components.databases.clone(),
             state: components.state.clone(),
             health: components.health.clone(),
@@ -360,10 +370,11 @@ impl Transactions {
         self.limits.open_max
     }
 
-    /// Returns the index at which this node's log ends. Raft's metrics cannot report it, because openraft can append and
-    /// commit an entry between two updates of its metrics.
+    /// Returns the index at which this node's log ends, including the commits that are about to be proposed. Raft's
+    /// metrics cannot report it, because openraft can append and commit an entry between two updates of its metrics.
     fn last_log_index(&self) -> u64 {
-        self.log.status().last.map_or(0, |last| last.index)
+        let last_pending = self.publisher.last_pending_index().unwrap_or(0);
+        last_pending.max(self.log.status().last.map_or(0, |last| last.index))
     }
 
     /// Waits until an entry in this leader's log has been applied. After the term, a new leader may truncate the entry.
@@ -586,7 +597,7 @@ impl InteractiveTransaction {
     /// Returns the results of `statements` and the counters after them. Neither has passed the page gate yet.
     async fn run_all(
         &mut self,
-        statements: Vec<Statement>,
+        mut statements: Vec<Statement>,
         kind: RequestKind,
         deadline: Instant,
     ) -> Result<(Vec<StatementResult>, SessionCounters), Error> {
@@ -605,6 +616,11 @@ impl InteractiveTransaction {
             Phase::Unsent(_) => return Err(self.end_with_reason(ALREADY_ENDED_REASON)),
             Phase::Ended(reason) => return Err(self.end_with_reason(&reason)),
         };
+        let is_chain = self.request.is_chain;
+        // The first write can cause a replay, which would not stop at an error.
+        if is_chain && !state.has_written {
+            statements.truncate(1);
+        }
         state.requests_lock = false;
         state.fork.set_schema_policy(self.schema_policy());
         let sent_count = state.entry.statements.len();
@@ -628,7 +644,14 @@ impl InteractiveTransaction {
             Some(result) => (state, vec![result.map_err(|cause| self.end_after_fork_error(cause))?]),
             None => {
                 let fork = state.fork.handle();
-                let work = move || state.run_all(statements, spool).map(|results| (state, results));
+                let work = move || {
+                    let results = if is_chain {
+                        state.run_chain(statements)?
+                    } else {
+                        state.run_all(statements, spool)?
+                    };
+                    Ok((state, results))
+                };
                 self.run_in_fork(fork, time_max, work).await?
             }
         };
@@ -1072,6 +1095,23 @@ impl TransactionState {
         let results = results.collect();
         self.fork.set_row_spool(None);
         results
+    }
+
+    /// Runs the statements of a [chain](RequestOptions::is_chain). Also stops after a statement that returns rows, because
+    /// the client sees it fail if they do not fit in the response.
+    fn run_chain(&mut self, statements: Vec<TransactionStatement>) -> Result<Vec<StatementResult>, AbortCause> {
+        let started_at = Instant::now();
+        let mut results = Vec::new();
+        for statement in statements {
+            let mut result = self.run_statement(statement)?;
+            result.counters = Some(self.fork.counters());
+            let can_continue = matches!(result.kind, Some(OutcomeKind::Changes(_)));
+            results.push(result);
+            if !can_continue || started_at.elapsed() >= CHAIN_TIME_MAX {
+                break;
+            }
+        }
+        Ok(results)
     }
 
     /// Replays statements that ran in an older fork. The client has already received the first `sent_count` results.

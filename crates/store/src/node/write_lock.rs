@@ -6,8 +6,9 @@
 //!  ordinary writes ────────────► gate ───────────────────────────────────────────────────────────────────► log
 //! ```
 //!
-//! A write or a COMMIT keeps the lock only until it has been executed and appended to the log. The next holder's fork
-//! starts at the head, so its statements run while that entry is being replicated.
+//! A write keeps the lock only until it has been executed and appended to the log, and a COMMIT passes it on as soon as it
+//! has been executed. The next holder's fork starts at the head, so its statements run while that entry is being
+//! replicated.
 //!
 //! As in SQLite, the holder wins: other writers wait until it ends or until they time out. Unlike in SQLite, a client
 //! can disappear without ending its transaction, so a waiting writer revokes the lock once it has expired:
@@ -199,6 +200,11 @@ impl WriteLock {
     /// Returns whether a transaction holds the lock or is waiting for it.
     pub(crate) fn is_taken(&self) -> bool {
         self.queue.try_lock().is_err()
+    }
+
+    /// Returns whether a transaction or an ordinary write is waiting for the lock.
+    pub(crate) fn has_waiters(&self) -> bool {
+        self.state.lock().waiters > 0
     }
 
     /// Describes the transaction that holds the lock, if there is one.

@@ -13,7 +13,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
 use crate::availability::{partition, set_latencies};
-use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, wait_for};
+use crate::support::{Cluster, TIMEOUT, execute, execute_ok, query, remove_member_ok, wait_for};
 use crate::transactions::make_commit_key;
 
 const ROUND_TRIP: Duration = Duration::from_millis(100);
@@ -182,4 +182,111 @@ async fn write_that_a_failover_loses_is_never_visible() {
         old.metrics().value("quorlite_mispredicted_batches_total", &[]).unwrap(),
         1
     );
+}
+
+/// Commits `sql` while another transaction waits for the write lock. Returns the COMMIT and that transaction, as soon as
+/// the lock has passed to it.
+async fn pass_lock(
+    leader: &Node,
+    sql: &'static str,
+) -> (JoinHandle<Result<CommitOutcome, Error>>, InteractiveTransaction) {
+    let mut first = begin_immediate(leader).await;
+    run(&mut first, sql).await.unwrap();
+    let last_index = leader.status().last_log.index;
+    let commit = tokio::spawn(async move { first.commit(make_commit_key(sql), TIMEOUT).await });
+    let next = begin_immediate(leader).await;
+    assert_eq!(
+        leader.status().last_log.index,
+        last_index,
+        "the COMMIT is not proposed yet"
+    );
+    (commit, next)
+}
+
+fn count_mispredictions(node: &Node) -> u64 {
+    node.metrics()
+        .value("quorlite_mispredicted_batches_total", &[])
+        .unwrap()
+}
+
+#[tokio::test(start_paused = true)]
+async fn commits_of_consecutive_lock_holders_share_a_proposal() {
+    let (cluster, leader) = form_distant_cluster().await;
+    let last_index = leader.status().last_log.index;
+    let (first, mut next) = pass_lock(&leader, "UPDATE t SET n=11 WHERE id=1").await;
+    run(&mut next, "UPDATE t SET n=12 WHERE id=50").await.unwrap();
+    assert_eq!(leader.status().last_log.index, last_index);
+    let started_at = Instant::now();
+    let outcome = next.commit(make_commit_key("next"), TIMEOUT).await;
+    assert_eq!(outcome.unwrap(), CommitOutcome::Committed(last_index + 2));
+    assert_eq!(first.await.unwrap().unwrap(), CommitOutcome::Committed(last_index + 1));
+    assert!(started_at.elapsed() < ROUND_TRIP + Duration::from_millis(2));
+    cluster.assert_converged(last_index + 2).await;
+    assert_eq!(count_mispredictions(&leader), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn holder_that_depends_on_an_unproposed_commit_waits_for_it_and_never_conflicts() {
+    for (write, sql, delay_ms_max) in [
+        ("UPDATE t SET n=11 WHERE id=1", "UPDATE t SET n=n+1 WHERE id=1", 1),
+        // After a schema change, the holder confirms the leadership before it waits for the entry.
+        ("CREATE TABLE u(a)", "INSERT INTO u VALUES(1)", 3),
+    ] {
+        let (_cluster, leader) = form_distant_cluster().await;
+        let (first, mut next) = pass_lock(&leader, write).await;
+        let started_at = Instant::now();
+        let results = run(&mut next, sql).await.unwrap();
+        assert_eq!(results[0].error(), None);
+        assert!(started_at.elapsed() >= ROUND_TRIP && first.is_finished(), "{write}");
+        assert!(
+            started_at.elapsed() <= ROUND_TRIP + Duration::from_millis(delay_ms_max),
+            "{write}"
+        );
+        let outcome = next.commit(make_commit_key(sql), TIMEOUT).await;
+        assert!(matches!(outcome, Ok(CommitOutcome::Committed(_))), "{outcome:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn unproposed_commit_runs_again_after_a_membership_entry_takes_its_position() {
+    let (cluster, leader) = form_distant_cluster().await;
+    set_latencies(&cluster, 0, 0);
+    *cluster.network.apply_delay.lock() = Duration::from_millis(500);
+    let (first, mut next) = pass_lock(&leader, "UPDATE t SET n=n+1 WHERE id=1").await;
+    let removed = cluster.follower().await;
+    let (seen, ()) = tokio::join!(
+        run(&mut next, "SELECT n FROM t WHERE id=1"),
+        remove_member_ok(&leader, &removed.peer().name)
+    );
+    assert!(
+        matches!(seen, Err(Error::Transaction(TransactionError::Lost(_)))),
+        "{seen:?}"
+    );
+    let outcome = first.await.unwrap();
+    assert!(matches!(outcome, Ok(CommitOutcome::Committed(_))), "{outcome:?}");
+    let n = query(&leader, "SELECT n FROM t WHERE id=1", ReadLevel::Linearizable).await;
+    assert_eq!(n.unwrap(), ["11"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn unproposed_commit_is_never_visible_after_its_term_ends() {
+    let (cluster, old) = form_distant_cluster().await;
+    partition(&cluster, &[&old]);
+    *cluster.network.apply_delay.lock() = TIMEOUT / 2;
+    let (first, mut next) = pass_lock(&old, "UPDATE t SET n='lost' WHERE id=1").await;
+    *cluster.network.apply_delay.lock() = Duration::ZERO;
+    let seen = run(&mut next, "SELECT n FROM t WHERE id=1").await;
+    assert!(
+        matches!(seen, Err(Error::Transaction(TransactionError::Lost(_)))),
+        "{seen:?}"
+    );
+    assert!(first.await.unwrap().is_err());
+
+    let is_successor = |node: &&Node| node.is_leader(Leadership::Active) && node.peer() != old.peer();
+    let new = wait_for("a new leader", || cluster.nodes.iter().find(is_successor)).await;
+    let last = execute_ok(new, &["UPDATE t SET n=n+1 WHERE id=1"]).await;
+    partition(&cluster, &[]);
+    cluster.assert_converged(last.index).await;
+    let n = query(&old, "SELECT n FROM t WHERE id=1", ReadLevel::None).await;
+    assert_eq!(n.unwrap(), ["11"]);
 }

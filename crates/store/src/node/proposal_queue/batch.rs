@@ -64,6 +64,21 @@ pub(super) struct Batch {
     committed_count: usize,
 }
 
+impl Batch {
+    /// Returns whether the last request is the COMMIT of an interactive transaction.
+    pub(super) fn ends_with_commit(&self) -> bool {
+        let last = self.items.last();
+        last.is_some_and(|item| matches!(item.command.action, Some(CommandAction::Transaction(_))))
+    }
+
+    /// Adds the batch that was executed on top of this one.
+    pub(super) fn append(&mut self, mut next: Self) {
+        next.items.splice(..0, self.items.drain(..));
+        next.committed_count = next.items.len();
+        *self = next;
+    }
+}
+
 /// Builds one batch.
 pub(super) struct BatchBuilder {
     pub queue: Arc<ProposalQueue>,

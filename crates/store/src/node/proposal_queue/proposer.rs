@@ -4,10 +4,11 @@
 //! commits are still pending. The first batch of a term can also follow the leader's blank entry before Raft has
 //! committed that entry, which shortens a failover by one round trip.
 //!
-//! The task is always in one of four steps: *idle* ([`Proposer::run`]), *waiting* for a base
-//! ([`Proposer::wait_for_base`]), *executing* ([`Proposer::execute_batch`]) or *proposing* ([`Proposer::propose`]). It
-//! continues with *idle* instead of *waiting* if the queue is empty. The apply thread cannot check timeouts or
-//! leadership in the middle of a statement, so this task does.
+//! The task is always in one of five steps: *idle* ([`Proposer::run`]), *waiting* for a base
+//! ([`Proposer::wait_for_base`]), *executing* ([`Proposer::execute_batch`]), *collecting*
+//! ([`Proposer::collect_commits`]) or *proposing* ([`Proposer::propose`]). It continues with *idle* instead of *waiting*
+//! if the queue is empty. The apply thread cannot check timeouts or leadership in the middle of a statement, so this task
+//! does.
 //!
 //! | Step | Event | Effect | Next step |
 //! | --- | --- | --- | --- |
@@ -23,6 +24,9 @@
 //! | executing | A rollback runs out of resources. | Discard the pending commits. The waiting requests fail. | waiting |
 //! | executing | The disk fails. | The node stops (invariant D4). | |
 //! | executing | The batch commits in SQLite. | The commit is pending. | proposing |
+//! | executing | It ends with a COMMIT, and another writer waits for the lock. | Release the write lock. | collecting |
+//! | collecting | A request is submitted. | It joins the same proposal. | executing |
+//! | collecting | The time is up, or something waits for an entry. | | proposing |
 //! | proposing | The leader has no lease yet. | | proposing |
 //! | proposing | The log has moved past the base. | Discard the pending commits. The requests run again. | waiting |
 //! | proposing | Raft rejects the batch or times out. | Discard the pending commits. The requests fail. | waiting |
@@ -35,13 +39,13 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use apply::Applier;
-use futures_util::StreamExt;
 use futures_util::stream::Peekable;
+use futures_util::{FutureExt, StreamExt};
 use protocol::request::WriteReply;
 use protocol::{Position, fault};
 use raft_log::Log;
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::config::Config;
 use crate::database::Databases;
@@ -52,6 +56,7 @@ use crate::health::ReplicaHealth;
 use crate::node::admission::Admission;
 use crate::node::disk_space::{DiskSpace, ReclaimableSpace};
 use crate::node::proposal_queue::batch::{Batch, BatchBuilder, BatchItem};
+use crate::node::proposal_queue::collection_backoff::CollectionBackoff;
 use crate::node::proposal_queue::{ProposalQueue, Ticket};
 use crate::node::write_lock::WriteLock;
 use crate::raft::proposal::Proposal;
@@ -64,6 +69,9 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 /// Delay before a batch is proposed again if the leader has no lease. That is the case until a quorum of the current
 /// voters has responded to it.
 const LEASE_RETRY_DELAY: Duration = Duration::from_millis(10);
+
+/// How long a COMMIT may wait for the next ones, which then share its fsyncs and messages.
+const COLLECTION_TIME_MAX: Duration = Duration::from_millis(2);
 
 /// The end of the previous batch, if the next batch can be executed before that batch has been applied.
 #[derive(Clone, Copy)]
@@ -106,6 +114,7 @@ impl Proposer {
         let queue = &self.proposal_queue;
         let mut pipeline_end = None;
         let mut last_batch_term = 0;
+        let mut backoff = CollectionBackoff::default();
         loop {
             tokio::select! {
                 biased;
@@ -123,7 +132,7 @@ impl Proposer {
                     continue;
                 };
                 last_batch_term = base.term;
-                pipeline_end = self.run_batch(base, pipeline_end).await;
+                pipeline_end = self.run_batch(base, pipeline_end, &mut backoff).await;
             }
         }
         // A committed write may still be applied during the shutdown, and `deliver_results` needs the proposer to reply
@@ -132,9 +141,14 @@ impl Proposer {
     }
 
     /// Executes and proposes one batch, and returns the new end of the pipeline.
-    async fn run_batch(self: &Arc<Self>, base: Position, pipeline_end: Option<PipelineEnd>) -> Option<PipelineEnd> {
-        let batch = self.execute_batch(base).await;
-        let Some(last) = batch.items.last() else {
+    async fn run_batch(
+        self: &Arc<Self>,
+        base: Position,
+        pipeline_end: Option<PipelineEnd>,
+        backoff: &mut CollectionBackoff,
+    ) -> Option<PipelineEnd> {
+        let mut batch = self.execute_batch(base).await;
+        if batch.items.is_empty() {
             if batch.needs_disk_space {
                 self.make_room().await;
             } else if batch.is_postponed && pipeline_end.is_none() {
@@ -145,10 +159,18 @@ impl Proposer {
                 tokio::task::yield_now().await;
             }
             return if batch.allows_pipelining { pipeline_end } else { None };
-        };
+        }
+        // Until the lock is passed on, a request to apply can only concern an earlier batch.
+        self.state.apply_request.notified().now_or_never();
+        let has_passed_lock = self.pass_write_lock(&batch);
         let delay = self.environment.clock.simulated_apply_delay();
         if !delay.is_zero() {
             sleep(delay).await;
+        }
+        if has_passed_lock && backoff.should_collect() {
+            let count = batch.items.len();
+            self.collect_commits(&mut batch).await;
+            backoff.record_collection(batch.items.len() - count);
         }
         if !self.propose(&batch.items, base).await {
             match self.executor.run(Applier::discard_pending_commits).await {
@@ -158,6 +180,10 @@ impl Proposer {
             }
             return None;
         }
+        if batch.needs_disk_space {
+            self.make_room().await;
+        }
+        let last = batch.items.last()?;
         // The position alone would not identify the batch. If Raft rejects a batch, a membership entry can take its
         // index, and the next batch would then be at its own position, but follow a state on which it was never
         // executed.
@@ -170,6 +196,47 @@ impl Proposer {
             position: last.position,
             is_full: batch.is_full,
         })
+    }
+
+    /// Releases the write lock before `batch` is proposed, if the batch ends with a COMMIT and another writer is waiting.
+    /// The next holder's fork then includes the batch, and is discarded with it if the proposal fails (invariant D14).
+    fn pass_write_lock(&self, batch: &Batch) -> bool {
+        // A leadership transfer that waits for the lock would reject the proposal.
+        let can_pass = batch.allows_pipelining
+            && batch.ends_with_commit()
+            && self.write_lock.has_waiters()
+            && !self.write_lock.is_paused();
+        if can_pass {
+            let mut state = self.proposal_queue.state.lock();
+            batch.items.iter().for_each(|item| state.release_access(item.ticket));
+        }
+        can_pass
+    }
+
+    /// Adds the COMMITs of the next lock holders to `batch`. Each would otherwise need a Raft round of its own.
+    async fn collect_commits(&self, batch: &mut Batch) {
+        let queue = &self.proposal_queue;
+        let deadline = Instant::now() + COLLECTION_TIME_MAX;
+        while !batch.is_full
+            && let Some(last) = batch.items.last()
+        {
+            while queue.state.lock().peek().is_none() {
+                tokio::select! {
+                    biased;
+                    // The holder may have read a page of this batch, and cannot continue until it is published.
+                    () = self.state.apply_request.notified() => return,
+                    () = queue.submitted.notified() => {}
+                    () = sleep_until(deadline) => return,
+                }
+            }
+            // This base is not in the log, so a slow request is preempted, as if the log had moved.
+            let next = self.execute_batch(last.position).await;
+            let has_progressed = !next.items.is_empty();
+            batch.append(next);
+            if !has_progressed || !self.pass_write_lock(batch) || Instant::now() >= deadline {
+                return;
+            }
+        }
     }
 
     /// Releases disk space for a write. The log gives up its space first. Then reads give up their temporary files

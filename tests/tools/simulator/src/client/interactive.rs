@@ -153,7 +153,10 @@ impl SimTransport {
             Ok(results) if results.error.is_some() && open.running.process.may_stop() => None,
             Ok(results) => {
                 let pause = self.rng.millis(0, 40);
-                tokio::time::sleep(pause).await;
+                // Only a transaction without think time can join the proposal of the previous lock holder.
+                if !self.world.plan.has_all_safeguards || self.transaction_count.is_multiple_of(2) {
+                    tokio::time::sleep(pause).await;
+                }
                 Some(results)
             }
             Err(error) => {
