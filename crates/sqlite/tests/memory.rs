@@ -8,8 +8,8 @@ use protocol::request::{RequestKind, Statement, WriteRequest};
 use protocol::rows::{CellRef, Columns, ResultEnd, RowSink};
 use sqlite::connection::open::open_reader;
 use sqlite::{
-    AttemptOutcome, DatabaseOptions, DatabaseWriter, Extensions, QueryCancelToken, QueryOptions, Reader, ReaderShared,
-    RetryState, SavepointPolicy, SqlLimits, WriteTransaction,
+    AttemptOutcome, DatabaseOptions, DatabaseWriter, EntryOptions, Extensions, QueryCancelToken, QueryOptions, Reader,
+    ReaderShared, RetryState, SavepointPolicy, SqlLimits, WriteTransaction,
 };
 
 /// Records the row count and the error of the last result.
@@ -109,5 +109,41 @@ fn out_of_memory_fails_a_read_and_is_retryable_for_a_write() {
         assert!(error.is_retryable(), "{error}");
         assert!(error.to_string().contains("memory"), "{error}");
         assert!(run(&small_write).unwrap());
+    }
+}
+
+#[test]
+fn a_write_keeps_modified_pages_in_proportion_to_its_limit_and_in_addition_to_it() {
+    let dir = tempfile::tempdir().unwrap();
+    Extensions::open(Vec::new(), dir.path()).unwrap();
+    let options = DatabaseOptions {
+        limits: SqlLimits {
+            entry_memory_max: 8 << 30,
+            ..SqlLimits::default()
+        },
+        ..DatabaseOptions::default()
+    };
+    let mut writer = DatabaseWriter::open(&dir.path().join("db.sqlite"), &options).unwrap();
+    let write = make_write_request(
+        "CREATE TABLE t AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 10000) \
+         SELECT zeroblob(1000) FROM n",
+    );
+    // A leader uses such limits if its followers have little memory.
+    for (memory_bytes_max, spills) in [
+        (None, false),
+        (Some(64 << 20), true),
+        (Some(4 << 20), true),
+        (None, false),
+    ] {
+        let mut transaction = WriteTransaction::begin(&mut writer).unwrap();
+        let scope = transaction.begin_entry(EntryOptions {
+            memory_bytes_max,
+            ..EntryOptions::default()
+        });
+        let outcome = transaction.run(&write, SavepointPolicy::Always, RetryState::default());
+        assert!(matches!(outcome, Ok(AttemptOutcome::Done(result)) if result.reply.error.is_none()));
+        drop(scope);
+        assert_eq!(writer.is_large_transaction(), spills, "{memory_bytes_max:?}");
+        writer.rollback().unwrap();
     }
 }

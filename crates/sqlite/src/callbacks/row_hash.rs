@@ -55,6 +55,7 @@ impl RowDigest {
 
     /// Adds the next stored column. Text is in the encoding of the database if the preupdate hook has reported it, and
     /// otherwise in UTF-8.
+    #[inline(always)]
     pub(crate) fn add_value(self, value: CellRef<'_>) -> Self {
         match value {
             CellRef::Null => self.chain(0, &[]),
@@ -70,6 +71,8 @@ impl RowDigest {
         self.chain(5, &[])
     }
 
+    /// Inlined, so that the hash of a number is specialized for its length.
+    #[inline(always)]
     fn chain(self, type_code: u64, bytes: &[u8]) -> Self {
         Self(xxh3_64_with_seed(bytes, self.0.wrapping_add(type_code)))
     }

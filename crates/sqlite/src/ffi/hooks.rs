@@ -335,6 +335,7 @@ unsafe fn for_each_cell<'hook>(
 /// # Safety
 ///
 /// `value` must be valid, and must not be converted or freed while the cell is in use.
+#[inline(always)]
 unsafe fn borrow_value<'v>(value: *mut ffi::sqlite3_value) -> CellRef<'v> {
     // SAFETY: guaranteed by the caller. Each length is read after its pointer, as SQLite requires.
     unsafe {

@@ -67,6 +67,8 @@ pub struct CachedConnection {
     /// This connection's reservation in the node's memory budget. It covers the last measured size of the schema, the
     /// statements and the page cache.
     reservation: RefCell<Reservation>,
+    /// See [`Self::set_extra_dirty_kib`].
+    extra_dirty_kib: Cell<i64>,
     /// Upper estimate of how much the memory usage has changed since the last measurement.
     unmeasured_bytes: Cell<u64>,
     /// Number of calls to [`Self::clear_cache`], which wraps around.
@@ -135,6 +137,7 @@ impl CachedConnection {
             connection,
             retained: Cell::new(0),
             reservation: RefCell::new(Reservation::new(Share::Caches)),
+            extra_dirty_kib: Cell::new(0),
             unmeasured_bytes: Cell::new(u64::MAX),
             cache_version: Cell::new(0),
             unbind_policy: UnbindPolicy::All,
@@ -155,6 +158,18 @@ impl CachedConnection {
     pub(crate) fn reserve_retained_memory(&self, memory_scope: &MemoryScope) {
         self.add_unmeasured_bytes(memory_scope.used().unsigned_abs());
         self.retained_bytes();
+    }
+
+    /// Lets a transaction keep `extra_kib` more of modified pages before it spills them to the WAL. A larger `cache_size`
+    /// would also enlarge the buffers of sorts, and would keep its memory after the commit.
+    pub(crate) fn set_extra_dirty_kib(&self, extra_kib: i64) -> Result<(), SqlError> {
+        if extra_kib != self.extra_dirty_kib.get() {
+            let kib = accounting::CACHE_KIB_MAX as i64 + extra_kib;
+            let set = self.connection.execute_batch(&format!("PRAGMA cache_spill=-{kib}"));
+            set.map_err(to_sql_error)?;
+            self.extra_dirty_kib.set(extra_kib);
+        }
+        Ok(())
     }
 
     /// Runs `write` with a memory limit. The limit is `bytes_max`, reduced by the memory that the schema and cached

@@ -33,6 +33,18 @@ const RELEASE_THRESHOLD_BYTES: usize = 4 << 20;
 pub(crate) const CACHE_KIB_MAX: usize = 2048;
 const CACHE_KIB_MIN: usize = 128;
 
+/// The most modified pages that a write keeps in memory, in KiB.
+const DIRTY_KIB_MAX: i64 = 64 * 1024;
+
+/// Returns how many KiB of modified pages a write may keep beyond [`CACHE_KIB_MAX`], in addition to its memory limit of
+/// `bytes_max`. Otherwise a large DELETE would write each index page to the WAL many times.
+///
+/// The amount follows the write's limit instead of this node's memory, so a leader behaves like its smaller followers. It
+/// is at most a seventh of [`Share::Caches`].
+pub(crate) fn extra_dirty_kib(bytes_max: i64) -> i64 {
+    ((bytes_max / 32 / 1024).min(DIRTY_KIB_MAX) - CACHE_KIB_MAX as i64).max(0)
+}
+
 /// The page cache size and connection limit for one kind of connection. Each kind may use a third of the memory in
 /// [`Share::Caches`]. On a node with little memory, the page caches shrink first. Once they have reached their minimum
 /// size, the number of connections is reduced.

@@ -32,6 +32,7 @@ use crate::error::Error;
 use crate::ffi::hooks;
 use crate::ffi::statement::SqlError;
 use crate::ffi::vfs::ClockGuard;
+use crate::limits::accounting;
 use crate::storage::disk;
 use crate::system_tables;
 use crate::system_tables::ReplicaState;
@@ -229,7 +230,14 @@ impl<'w> WriteTransaction<'w> {
     ) -> Result<T, Error> {
         let engine = self.engine();
         engine.apply_settings(settings)?;
-        let bytes_max = engine.context.memory_bytes_max.load(Relaxed);
+        let mut bytes_max = engine.context.memory_bytes_max.load(Relaxed);
+        if self.writer.options().limits.entry_memory_max < i64::MAX {
+            let extra_kib = accounting::extra_dirty_kib(bytes_max);
+            engine.run_internal_operation("size the page cache", |connection| {
+                connection.set_extra_dirty_kib(extra_kib)
+            })?;
+            bytes_max += extra_kib * 1024;
+        }
         let outcome = hash_schema_changes(engine, || {
             let connection = engine.cached_connection;
             connection.with_memory_limit(bytes_max, engine.stack_bytes_max(), || execute(engine))
