@@ -19,6 +19,10 @@ export interface Statement {
 export const LEVELS = ["weak", "linearizable", "strong", "none"] as const;
 export type Level = (typeof LEVELS)[number];
 
+/** Whether the value is text that the API would bind as a BLOB, e.g. `x'00ff'`, also with surrounding white space. */
+export const isBlobLikeText = (value: Cell): boolean =>
+  typeof value === "string" && /^\p{space}*x'([0-9a-f]{2})*'\p{space}*$/iu.test(value);
+
 function encodeValue(value: Cell): string {
   if (value instanceof NumberLiteral) return value.text;
   if (typeof value === "bigint") return value.toString();

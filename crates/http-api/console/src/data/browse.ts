@@ -3,14 +3,17 @@
 
 import { signal } from "@preact/signals";
 import { type Cell, NumberLiteral } from "../api/rows";
-import { type Level, queryRows } from "../api/sql";
+import { isBlobLikeText, type Level, queryRows } from "../api/sql";
 import { isNumber, sqlLiteral, quoteIdentifier } from "../ui/cell";
 import { primaryKeyColumns, type Table } from "./schema";
 
 export const PAGE_ROWS = 200;
 
 /** Row counts by table name. A count is null if counting timed out. */
-export const rowCounts = signal<Record<string, number | null>>({});
+export const rowCounts = signal<ReadonlyMap<string, number | null>>(new Map());
+
+/** If counting a table's rows takes longer, the list shows `?`. Clicking it counts again without a timeout. */
+export const COUNT_TIMEOUT = "200ms";
 
 export interface Row {
   /** The row's primary key or rowid. */
@@ -56,7 +59,7 @@ export function rowKeyColumns(table: Table): string[] {
  * because the API would bind it as a BLOB. Infinity is also inlined, because it is not a valid parameter.
  */
 export function bindValue(value: Cell, values: Cell[]): string {
-  if (typeof value === "string" && /^x'([0-9a-f]{2})*'$/i.test(value)) return sqlLiteral(value);
+  if (isBlobLikeText(value)) return sqlLiteral(value);
   if (value instanceof NumberLiteral && !Number.isFinite(Number(value))) return value.text;
   values.push(value);
   return "?";
@@ -107,4 +110,10 @@ export async function countRows(table: Table, filter = "", timeout = ""): Promis
   ).catch(() => []);
   const n = results[0]?.rows[0]?.[0] ?? null;
   return isNumber(n) ? Number(n) : null;
+}
+
+export async function updateRowCount(table: Table, timeout = ""): Promise<void> {
+  if (table.type !== "table") return;
+  const count = await countRows(table, "", timeout);
+  rowCounts.value = new Map(rowCounts.value).set(table.name, count);
 }

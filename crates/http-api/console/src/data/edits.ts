@@ -6,7 +6,7 @@ import type { Cell } from "../api/rows";
 import type { Statement } from "../api/sql";
 import { sqlLiteral, quoteIdentifier } from "../ui/cell";
 import { rowKeyColumns, bindValue, type Row } from "./browse";
-import { primaryKeyColumns, type Table } from "./schema";
+import { conflictClause, primaryKeyColumns, type Table } from "./schema";
 
 /** Values by column name. */
 export type Values = ReadonlyMap<string, Cell>;
@@ -14,6 +14,7 @@ export type Values = ReadonlyMap<string, Cell>;
 export interface Edit {
   id: string;
   table: string;
+  conflictClause: string;
   /** The values that identify the row, by quoted column name. */
   key: Values;
   /** VACUUM can reassign a rowid, so it does not identify the row by itself. */
@@ -60,6 +61,7 @@ function continueEdit(table: Table, row: Row, columns: string[]): Edit {
   const edit = findEdit(table, row) ?? {
     id: editId(table, row),
     table: table.name,
+    conflictClause: conflictClause(table),
     key: new Map(key.map((name, i) => [name, row.key[i] ?? null])),
     isKeyRowid: key.join() !== primaryKeyColumns(table).map(quoteIdentifier).join(),
     seen: displayed,
@@ -114,6 +116,8 @@ export function editStatement(edit: Edit, renderValue: (value: Cell, values: Cel
       conditions.push(`${quoteIdentifier(name)} IS ${renderValue(seen, values)}`);
   }
   const table = quoteIdentifier(edit.table);
-  const action = edit.isDeleted ? `DELETE FROM ${table}` : `UPDATE ${table} SET ${assignments.join(", ")}`;
+  const action = edit.isDeleted
+    ? `DELETE FROM ${table}`
+    : `UPDATE${edit.conflictClause} ${table} SET ${assignments.join(", ")}`;
   return { sql: `${action} WHERE ${conditions.join(" AND ")}`, values, rows: 1 };
 }

@@ -16,7 +16,8 @@ export const toInputText = (cell: Cell): string => cellText(cell).replaceAll("\r
  */
 export function parseInput({ name, type }: Column, input: string, before: Cell = null): Cell {
   const text = cellText(before).includes("\r") ? input.replaceAll(CARRIAGE_RETURN_SYMBOL, "\r") : input;
-  const isText = /char|clob|text/.test(type) || (type === "" && typeof before === "string");
+  // These types store any value as it is, so `008` must not replace the text `007` as a number.
+  const isText = /char|clob|text/.test(type) || (/^(any|blob|)$/.test(type) && typeof before === "string");
   if (isText && !(before instanceof Uint8Array)) return text;
   if (text.trim() === "") return null;
   const value = parseValue(text);

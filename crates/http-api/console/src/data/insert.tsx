@@ -10,7 +10,7 @@ import { Dialog } from "../ui/dialog";
 import { Identifier } from "../ui/identifier";
 import { bindValue } from "./browse";
 import { parseInput } from "./input";
-import { type Column, readSchema, type Table } from "./schema";
+import { type Column, conflictClause, readSchema, type Table } from "./schema";
 
 const placeholderFor = (column: Column): string =>
   column.default !== null
@@ -22,26 +22,28 @@ const placeholderFor = (column: Column): string =>
         : "NULL";
 
 export function InsertDialog({ table, close }: { table: Table; close: () => void }) {
-  const [inputs, setInputs] = useState<Record<string, string>>({});
+  const [inputs, setInputs] = useState(new Map<string, string>());
   const [error, setError] = useState("");
   const key = useRef(newIdempotencyKey());
   const columns = table.columns.filter((column) => !column.generated);
   const insert = async () => {
-    const filled = columns.filter((column) => inputs[column.name]);
+    const filled = columns.filter((column) => inputs.get(column.name));
     const values: Cell[] = [];
     try {
-      const placeholders = filled.map((column) => bindValue(parseInput(column, inputs[column.name] ?? ""), values));
+      const placeholders = filled.map((column) => bindValue(parseInput(column, inputs.get(column.name) ?? ""), values));
       const clause = filled.length
         ? `(${filled.map((column) => quoteIdentifier(column.name)).join(", ")}) VALUES (${placeholders.join(", ")})`
         : "DEFAULT VALUES";
-      const sql = `INSERT INTO ${quoteIdentifier(table.name)} ${clause}`;
-      showToast(`1 row inserted at log index ${formatCount(await executeWrites([{ sql, values }], key.current))}.`);
+      const sql = `INSERT${conflictClause(table)} INTO ${quoteIdentifier(table.name)} ${clause}`;
+      const index = await executeWrites([{ sql, values, rows: 1 }], key.current);
+      showToast(`1 row inserted at log index ${formatCount(index)}.`);
       close();
       void readSchema();
     } catch (cause) {
       // Keeping the idempotency key makes it safe to click again.
       if (!(cause instanceof UnknownOutcomeError)) key.current = newIdempotencyKey();
-      setError((cause as Error).message);
+      const { message, cause: code } = cause as Error;
+      setError(code === "condition_failed" ? "No row was inserted, e.g. because a trigger skipped it." : message);
     }
   };
   return (
@@ -64,12 +66,12 @@ export function InsertDialog({ table, close }: { table: Table; close: () => void
               <span class="faint">{column.type}</span>
               <input
                 autofocus={i === 0}
-                value={inputs[column.name] ?? ""}
+                value={inputs.get(column.name) ?? ""}
                 placeholder={placeholderFor(column)}
                 autocomplete="off"
                 spellcheck={false}
                 onInput={(event) => {
-                  setInputs({ ...inputs, [column.name]: event.currentTarget.value });
+                  setInputs(new Map(inputs).set(column.name, event.currentTarget.value));
                   key.current = newIdempotencyKey();
                 }}
               />

@@ -8,34 +8,27 @@ import { openInEditor } from "../query/page";
 import { formatCount } from "../format";
 import { Dialog } from "../ui/dialog";
 import { Identifier } from "../ui/identifier";
-import { countRows, rowCounts } from "./browse";
+import { COUNT_TIMEOUT, rowCounts, updateRowCount } from "./browse";
 import { edits } from "./edits";
 import { findTable, readSchema, type Schema, schema, schemaError, type Table } from "./schema";
 import { tableUrl, Structure, trustedFilters } from "./structure";
 import { TableView } from "./table";
 import { UnsavedEdits } from "./unsaved";
 
-/** If counting a table's rows takes longer, the list shows `?`. Clicking it counts again without a timeout. */
-const COUNT_TIMEOUT = "200ms";
-
 async function countTables({ tables }: Schema): Promise<void> {
   // Count one table at a time, to limit the load on the node.
   for (const table of tables) {
     if (schema.value?.tables !== tables || document.hidden || offlineSince.value) return;
-    if (table.type === "table")
-      rowCounts.value = { ...rowCounts.value, [table.name]: await countRows(table, "", COUNT_TIMEOUT) };
+    await updateRowCount(table, COUNT_TIMEOUT);
   }
 }
 
 function RowCount({ table }: { table: Table }) {
-  const total = rowCounts.value[table.name];
+  const total = rowCounts.value.get(table.name);
   if (total === undefined) return null;
   if (total !== null) return <span>{formatCount(total)}</span>;
-  const countWithoutTimeout = async () => {
-    rowCounts.value = { ...rowCounts.value, [table.name]: await countRows(table) };
-  };
   return (
-    <button class="count" aria-label={`Count the rows of ${table.name}`} onClick={countWithoutTimeout}>
+    <button class="count" aria-label={`Count the rows of ${table.name}`} onClick={() => updateRowCount(table)}>
       ?
     </button>
   );

@@ -4,6 +4,7 @@ import { signal } from "@preact/signals";
 import type { Cell } from "../api/rows";
 import { executeWrites, newIdempotencyKey, queryRows, UnknownOutcomeError } from "../api/sql";
 import { formatCount, pluralize } from "../format";
+import { transaction } from "../query/transaction";
 import { quoteIdentifier } from "../ui/cell";
 import { showToast } from "../ui/copy";
 import { bindValue } from "./browse";
@@ -19,6 +20,10 @@ import {
   storeEdit,
 } from "./edits";
 import { readSchema } from "./schema";
+
+/** Explains why a statement has changed no row, although its row appears unchanged after the rollback. */
+const NO_MATCH =
+  "A row was not found. A trigger or cascade may have changed or skipped it. Save one row at a time, or use SQL.";
 
 interface SaveState {
   isRunning?: boolean;
@@ -44,7 +49,8 @@ export function discardTableEdits(table: string): void {
 export async function saveEdits(table: string): Promise<void> {
   const previous = saves.value.get(table);
   const { batch, key } = previous?.unconfirmed ?? { batch: editsForTable(table), key: newIdempotencyKey() };
-  if (previous?.isRunning || batch.length === 0) return;
+  // The save would not be a part of the transaction, and could wait for its write lock.
+  if (previous?.isRunning || transaction.value || batch.length === 0) return;
   for (const edit of batch) sentEdits.add(edit.id);
   setSaveState(table, { isRunning: true });
   try {
@@ -59,8 +65,10 @@ export async function saveEdits(table: string): Promise<void> {
     const { message, cause } = error as Error;
     if (error instanceof UnknownOutcomeError)
       return setSaveState(table, { error: message, unconfirmed: { batch, key } });
-    const hasConflict = cause === "condition_failed" && (await markConflicts(batch).catch(() => false));
-    if (!hasConflict) return setSaveState(table, { error: `${message}\nNo changes were saved.` });
+    const isUnmatched = cause === "condition_failed";
+    const hasConflict = isUnmatched && (await markConflicts(batch).catch(() => false));
+    if (!hasConflict)
+      return setSaveState(table, { error: `${isUnmatched ? NO_MATCH : message}\nNo changes were saved.` });
     setSaveState(table, {});
   }
   await readSchema();

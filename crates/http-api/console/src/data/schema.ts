@@ -135,6 +135,13 @@ export function findTable(tables: Table[], name: string): Table | undefined {
   return tables.find((table) => fold(table.name) === folded);
 }
 
+/**
+ * Returns the clause that makes an INSERT or UPDATE fail where the table's ON CONFLICT clause would skip it or delete
+ * another row. Other tables get none, because it also overrides the statements in their triggers.
+ */
+export const conflictClause = (table: Table): string =>
+  /\bon\s+conflict\s+(replace|ignore)\b/i.test(table.sql) ? " OR ABORT" : "";
+
 /** Returns the columns of a table's primary key, in key order. */
 export const primaryKeyColumns = (table: Table | undefined): string[] =>
   (table?.columns ?? [])

@@ -4,8 +4,9 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { encodeStatements, executeWrites, foreignKeysPragma, newIdempotencyKey } from "../api/sql";
 import { isLeaderless, offlineSince } from "../cluster/state";
 import { formatCount, pluralize } from "../format";
-import { hasPermission } from "../login/user";
+import { hasPermission, isRestricted } from "../login/user";
 import { openInEditor } from "../query/page";
+import { transaction } from "../query/transaction";
 import { sqlLiteral, quoteIdentifier, cellText } from "../ui/cell";
 import { copyToClipboard, showToast } from "../ui/copy";
 import { confirmation, Dialog, shownValue } from "../ui/dialog";
@@ -14,7 +15,17 @@ import { Identifier } from "../ui/identifier";
 import type { Grid } from "../ui/grid";
 import { Dots, MenuButton } from "../ui/menu";
 import { GridView } from "../ui/rows";
-import { countRows, rowCounts, type PageCursor, rowKeyColumns, type Page, PAGE_ROWS, readPage } from "./browse";
+import {
+  COUNT_TIMEOUT,
+  countRows,
+  rowCounts,
+  updateRowCount,
+  type PageCursor,
+  rowKeyColumns,
+  type Page,
+  PAGE_ROWS,
+  readPage,
+} from "./browse";
 import { CellEditor } from "./cell-editor";
 import { editCell, currentValue, findEdit, edits, toggleDeleted } from "./edits";
 import { parseInput, toInputText } from "./input";
@@ -56,12 +67,14 @@ function confirmDrop(kind: "table" | "view" | "index", objectName: string, rows:
 function Header({ table, filter }: { table: Table; filter: string }) {
   const [isStructureOpen, setStructureOpen] = useState(false);
   const [isInserting, setInserting] = useState(false);
-  const rows = rowCounts.value[table.name];
+  const rows = rowCounts.value.get(table.name);
   const canWrite = hasPermission("execute");
+  // A write from this page would not be a part of the open transaction.
+  const canDrop = canWrite && !transaction.value;
   const kind = table.type === "view" ? "view" : "table";
   const actions = [
     { name: "Copy CREATE statement", run: () => void copyToClipboard(table.sql) },
-    ...(canWrite
+    ...(canDrop
       ? table.indexes
           .filter((index) => index.isExplicit)
           .map((index) => ({
@@ -70,7 +83,7 @@ function Header({ table, filter }: { table: Table; filter: string }) {
             run: () => confirmDrop("index", index.name, null),
           }))
       : []),
-    ...(canWrite ? [{ name: `Drop ${kind}…`, red: true, run: () => confirmDrop(kind, table.name, rows) }] : []),
+    ...(canDrop ? [{ name: `Drop ${kind}…`, red: true, run: () => confirmDrop(kind, table.name, rows) }] : []),
   ];
   const query = () =>
     openInEditor(
@@ -88,7 +101,7 @@ function Header({ table, filter }: { table: Table; filter: string }) {
         onChange={(event) => (location.hash = tableUrl(event.currentTarget.value))}
       >
         {schema.value?.tables.map((item) => (
-          <option>{item.name}</option>
+          <option value={item.name}>{item.name}</option>
         ))}
       </select>
       <span class="soft">
@@ -98,7 +111,7 @@ function Header({ table, filter }: { table: Table; filter: string }) {
       <span class="grow" />
       {canWrite && table.type === "table" && <ForeignKeysSwitch />}
       {canWrite && table.type === "table" && (
-        <button class="plain" onClick={() => setInserting(true)}>
+        <button class="plain" disabled={transaction.value !== null} onClick={() => setInserting(true)}>
           Insert row
         </button>
       )}
@@ -108,9 +121,11 @@ function Header({ table, filter }: { table: Table; filter: string }) {
       <button class="plain" onClick={query}>
         Query…
       </button>
-      <MenuButton label={`Actions for ${table.name}`} class="icon" actions={() => actions}>
-        <Dots />
-      </MenuButton>
+      {!isRestricted() && (
+        <MenuButton label={`Actions for ${table.name}`} class="icon" actions={() => actions}>
+          <Dots />
+        </MenuButton>
+      )}
       {isInserting && <InsertDialog table={table} close={() => setInserting(false)} />}
       {isStructureOpen && (
         <Dialog label={`Structure of ${table.name}`} onClose={() => setStructureOpen(false)}>
@@ -211,7 +226,11 @@ export function TableView({ table, filter }: { table: Table; filter: string }) {
       isCurrent = false;
     };
   }, [table, filter, cursor]);
-  useEffect(() => void (filter && countRows(table, filter, "1s").then(setMatchCount)), [table, filter]);
+  useEffect(() => {
+    // With many tables, the list takes seconds to reach this table.
+    void updateRowCount(table, COUNT_TIMEOUT);
+    if (filter) void countRows(table, filter, "1s").then(setMatchCount);
+  }, [table, filter]);
 
   const { rows = [], offset = 0 } = page ?? {};
   const goToPage = (direction: "older" | "newer") => {
@@ -219,7 +238,7 @@ export function TableView({ table, filter }: { table: Table; filter: string }) {
     const start = direction === "older" ? offset + rows.length : Math.max(0, offset - PAGE_ROWS);
     setCursor(edge ? { key: edge.key, offset: start, direction } : null);
   };
-  const total = filter ? matchCount : rowCounts.value[table.name];
+  const total = filter ? matchCount : rowCounts.value.get(table.name);
   const key = rowKeyColumns(table);
   const selectedRow = rows[selected];
   return (

@@ -4,6 +4,8 @@ import { useEffect } from "preact/hooks";
 import { enforcesForeignKeys } from "../api/sql";
 import { isLeaderless, offlineSince } from "../cluster/state";
 import { pluralize } from "../format";
+import { isRestricted } from "../login/user";
+import { transaction } from "../query/transaction";
 import { cellText, splitForHighlighting, sqlLiteral } from "../ui/cell";
 import { describeCascades } from "./cascades";
 import { discardEdits, type Edit, editsForTable, editStatement, storeEdit } from "./edits";
@@ -63,9 +65,12 @@ export function UnsavedEdits({ table }: { table: string }) {
   ]
     .filter(Boolean)
     .join(", ");
-  const cascades =
-    deletedRows > 0 && enforcesForeignKeys.value ? describeCascades(table, schema.value?.tables ?? []) : "";
-  const isBlocked = isLeaderless.value || offlineSince.value !== null;
+  const cascades = isRestricted()
+    ? "If the cluster enforces foreign keys, the delete can cascade to other tables."
+    : enforcesForeignKeys.value && describeCascades(table, schema.value?.tables ?? []);
+  const blocker = transaction.value
+    ? "Commit or roll back the transaction before you save."
+    : (isLeaderless.value || offlineSince.value) && "Saving requires a reachable leader.";
   return (
     <section class="pending" aria-label="Unsaved changes">
       <header>
@@ -74,11 +79,11 @@ export function UnsavedEdits({ table }: { table: string }) {
         <button disabled={isRunning} onClick={() => discardTableEdits(table)}>
           Discard
         </button>
-        <button class="write" disabled={isRunning || isBlocked} onClick={() => saveEdits(table)}>
+        <button class="write" disabled={isRunning || Boolean(blocker)} onClick={() => saveEdits(table)}>
           {isRunning ? "Saving…" : `Save ${pluralize(unsaved.length, "row")}`} <kbd>Ctrl ↵</kbd>
         </button>
       </header>
-      {cascades && (
+      {deletedRows > 0 && cascades && (
         <p class="warning" role="status">
           {cascades}
         </p>
@@ -95,8 +100,8 @@ export function UnsavedEdits({ table }: { table: string }) {
       )}
       {unsaved.map((edit) => edit.conflict !== undefined && <Conflict edit={edit} />)}
       <p>
-        {isBlocked
-          ? "Saving requires a reachable leader. Your changes are kept in this tab."
+        {blocker
+          ? `${blocker} Your changes are kept in this tab.`
           : "All changes are saved together. If another client has changed the same values, nothing is saved."}
       </p>
     </section>

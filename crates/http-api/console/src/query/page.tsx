@@ -4,7 +4,7 @@ import { computed, signal } from "@preact/signals";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { startPolling, withPollTimeout } from "../api/poll";
 import { fetchJson, sendRequest } from "../api/request";
-import { type Level, LEVELS } from "../api/sql";
+import { isBlobLikeText, type Level, LEVELS } from "../api/sql";
 import { isLeaderless, hasProblem, offlineSince } from "../cluster/state";
 import { readSchema, schema, schemaError } from "../data/schema";
 import { formatDuration } from "../format";
@@ -15,7 +15,7 @@ import { dropTableCascadeWarning, ForeignKeysSwitch } from "../ui/foreign-keys";
 import { Identifier } from "../ui/identifier";
 import type { Editor } from "./editor";
 import { addToHistory, history, loadStored, setHistory, store } from "./history";
-import { bindParameters, inferredType, scopeParameters } from "./parameters";
+import { bindParameters, inferredType, parseValue, scopeParameters } from "./parameters";
 import { Results } from "./result";
 import { describeRisk } from "./risks";
 import { results, runAll, running, type Settings } from "./run";
@@ -78,9 +78,15 @@ const statementsToRun = computed(() => {
 function run(parts: ParsedStatement[]): boolean {
   editor?.closeCompletion();
   if (parts.length === 0 || offlineSince.value || running.value) return true;
-  const missing = parts.flatMap((part) => part.parameters).find((name) => name && !parameterInputs.value[name]);
+  const names = parts.flatMap((part) => part.parameters).filter(Boolean);
+  const missing = names.find((name) => !parameterInputs.value[name]);
   if (missing) {
     showToast(`Enter a value for ${missing}. For an empty string, enter ''.`, "alert");
+    return true;
+  }
+  const blobLike = names.find((name) => isBlobLikeText(parseValue(parameterInputs.value[name] ?? "")));
+  if (blobLike) {
+    showToast(`The text of ${blobLike} would be bound as a BLOB. Write it in the statement instead.`, "alert");
     return true;
   }
   const risk = describeRisk(parts, dropTableCascadeWarning());

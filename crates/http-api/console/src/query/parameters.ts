@@ -11,7 +11,7 @@ export function parseValue(input: string): Cell {
     return new NumberLiteral(toJsonNumber(input.trim()));
   const blob = /^x'((?:[0-9a-f]{2})*)'$/i.exec(input.trim());
   if (blob) return Uint8Array.from(blob[1]?.match(/../g) ?? [], (byte) => parseInt(byte, 16));
-  const quoted = /^'(.*)'$/s.exec(input);
+  const quoted = /^'((?:[^']|'')*)'$/.exec(input);
   return quoted ? (quoted[1] ?? "").replaceAll("''", "'") : input;
 }
 

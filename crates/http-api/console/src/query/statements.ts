@@ -41,11 +41,12 @@ function* tokenize(text: string): Generator<Token> {
   }
 }
 
-/** Verbs of read-only statements. Some PRAGMAs write, but the server rejects those on every endpoint. */
+/** Verbs of read-only statements, apart from `WRITING_PRAGMA`. */
 const READ_VERBS = new Set(["SELECT", "VALUES", "EXPLAIN", "PRAGMA"]);
+const WRITING_PRAGMA = /^pragma[^=(]*(\b(user_version|application_id)\W*[=(]|\bincremental_vacuum)/i;
 const MAIN_VERBS = new Set(["SELECT", "VALUES", "INSERT", "REPLACE", "UPDATE", "DELETE"]);
 
-export const isRead = (part: ParsedStatement): boolean => READ_VERBS.has(part.verb);
+export const isRead = (part: ParsedStatement): boolean => READ_VERBS.has(part.verb) && !WRITING_PRAGMA.test(part.sql);
 
 /** Splits a script into statements, skipping empty statements and the comments between statements. */
 export function splitStatements(text: string): ParsedStatement[] {

@@ -84,9 +84,11 @@ export async function runInSession(
     if (response.code === "outcome_unknown" || (begins && !response.session)) throw new Error(response.error);
     if (!response.session) return response;
     session = response.session;
+    // An error can roll back the whole transaction, e.g. with INSERT OR ROLLBACK or a trigger's RAISE(ROLLBACK).
+    const isAborted = token && !endsTransaction(part) && (response.error || response.results[0]?.error);
     transaction.value = response.transaction
       ? { status: "open", token: response.transaction }
-      : begins
+      : begins || isAborted
         ? { status: "failed" }
         : null;
     return response;

@@ -226,7 +226,8 @@ export const backup = {
     open,
   }) => {
     const url = nodes[await leader()];
-    await execute(url, "CREATE TABLE IF NOT EXISTS searched(a)", "INSERT INTO searched VALUES(1)");
+    const insert = `INSERT INTO searched VALUES${"(1), ".repeat(60)}(2)`;
+    await execute(url, "CREATE TABLE IF NOT EXISTS searched(a)", insert);
     const page = await open(url);
     const searches = [];
     page.on("request", (request) => request.url().includes("/quorlite/archive") && searches.push(request.url()));
@@ -235,7 +236,8 @@ export const backup = {
     assert.deepEqual(searches, []);
     await page.getByRole("button", { name: "Find" }).click();
     const list = page.getByRole("list", { name: "Log entries, newest first" });
-    await list.getByText("INSERT INTO searched").waitFor();
+    const isWhole = (code) => code.scrollWidth <= code.clientWidth && code.scrollHeight <= code.clientHeight;
+    assert.ok(await list.getByText(insert).evaluate(isWhole));
 
     // The next search reports its progress, and never ends.
     await page.evaluate(() => {

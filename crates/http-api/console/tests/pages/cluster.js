@@ -125,12 +125,13 @@ export const cluster = {
 
   "cluster page charts a day with clock times, and a gap only where the node was down": async ({ nodes, open }) => {
     const page = await open(nodes.n1, { timezoneId: "Asia/Kolkata", locale: "en-US" });
+    let endMinute = -300;
     await page.route(/\/metrics\/samples/, async (route) => {
       const json = await (await route.fetch({ url: `${nodes.n1}/metrics/samples` })).json();
       const since = Date.parse(new URL(route.request().url()).searchParams.get("since"));
       const { values } = json.values.at(-1);
       const samples = [];
-      for (let minute = -1438; minute < -30; minute += 2) {
+      for (let minute = -1438; minute < endMinute; minute += 2) {
         const at = Date.now() + minute * 60_000;
         const process = { ...values.process, uptime: (minute + 1440) * 60_000 };
         const isDown = minute > -700 && minute < -600;
@@ -149,6 +150,22 @@ export const cluster = {
       .evaluateAll((all) => all.map((path) => [getComputedStyle(path).stroke, path.getAttribute("d")]));
     assert.notEqual(lines[0][0], lines[1][0]);
     assert.equal(lines[0][1].match(/M/g).length, 2);
+
+    // The samples from the time when the tab was hidden extend the line without a gap.
+    const setHidden = (value) =>
+      page.evaluate((value) => {
+        Object.defineProperty(document, "hidden", { value, configurable: true });
+        document.dispatchEvent(new Event("visibilitychange"));
+      }, value);
+    await setHidden(true);
+    endMinute = -30;
+    await setHidden(false);
+    const line = errors.locator("path").first();
+    await page.waitForFunction(
+      ([path, length]) => path.getAttribute("d").length > length * 1.1,
+      [await line.elementHandle(), lines[0][1].length],
+    );
+    assert.equal((await line.getAttribute("d")).match(/M/g).length, 2);
     await page.unrouteAll({ behavior: "wait" });
     page.check();
   },

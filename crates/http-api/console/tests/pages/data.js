@@ -94,6 +94,25 @@ export const data = {
     await execute(url, ...Object.keys(views).map((name) => `DROP VIEW ${name}`));
   },
 
+  "data page counts the selected table first, and selects any table on a phone": async ({
+    nodes,
+    leader,
+    execute,
+    open,
+  }) => {
+    const url = nodes[await leader()];
+    await execute(url, "CREATE TABLE a_slow(a)", "CREATE TABLE [z  spaced ](a)", "INSERT INTO [z  spaced ] VALUES(1)");
+    const page = await open(url, { viewport: { width: 390, height: 844 } });
+    await page.route(/\/db\/query/, (route) => {
+      if (!route.request().postData().includes("count(*) FROM a_slow")) return route.continue();
+    });
+    await page.goto(`${url}/console/#data/a_slow`);
+    await page.getByLabel("Table", { exact: true }).selectOption("z  spaced ");
+    await page.getByText("1–1 of 1").waitFor();
+    page.check();
+    await execute(url, "DROP TABLE a_slow", "DROP TABLE [z  spaced ]");
+  },
+
   "data page paginates by key": async (world) => {
     const { page } = await openData(world);
     await page.getByText("1–200 of 450, sorted by id descending").waitFor();

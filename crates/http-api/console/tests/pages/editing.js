@@ -1,16 +1,16 @@
 // Tests that the Data page changes exactly the values that the user saw and edited.
 import assert from "node:assert/strict";
-import { cell, dropResponse, goTo, holdRequest, type } from "../steps.js";
+import { cell, dropResponse, goTo, holdRequest, runScript, type } from "../steps.js";
 
-/** Opens a table whose rows appear in the order 3, 2, 1. */
-async function openNotes({ nodes, leader, execute, select, open }) {
+const DEFAULT_SETUP = [
+  "CREATE TABLE a_note(id INTEGER PRIMARY KEY, a TEXT, b TEXT COLLATE NOCASE, c TEXT, price REAL)",
+  "INSERT INTO a_note VALUES(1, 'a1', 'b1', 'c1', 1.5), (2, 'a2', 'b2', NULL, 2.5), (3, 'a3', 'b3', 'c3', 3.5)",
+];
+
+/** Opens the table that `setup` creates, whose rows appear in the order 3, 2, 1. */
+async function openNotes({ nodes, leader, execute, select, open }, ...setup) {
   const url = nodes[await leader()];
-  await execute(
-    url,
-    "DROP TABLE IF EXISTS a_note",
-    "CREATE TABLE a_note(id INTEGER PRIMARY KEY, a TEXT, b TEXT COLLATE NOCASE, c TEXT, price REAL)",
-    "INSERT INTO a_note VALUES(1, 'a1', 'b1', 'c1', 1.5), (2, 'a2', 'b2', NULL, 2.5), (3, 'a3', 'b3', 'c3', 3.5)",
-  );
+  await execute(url, "DROP TABLE IF EXISTS a_note", ...(setup.length > 0 ? setup : DEFAULT_SETUP));
   const page = await open(url);
   await page.goto(`${url}/console/#data/a_note`);
   await page.getByText("1–3 of 3").waitFor();
@@ -140,6 +140,73 @@ export const editing = {
       ["a2", "b2"],
       ["first", "meanwhile"],
     ]);
+    page.check();
+  },
+
+  "editing keeps text as text, also if it looks like a BLOB or a number": async (world) => {
+    const { page, stored, save, panel } = await openNotes(
+      world,
+      "CREATE TABLE a_note(id INTEGER PRIMARY KEY, a TEXT, b ANY) STRICT",
+      "INSERT INTO a_note VALUES(1, ' x''01'' ', '007'), (2, '', 7), (3, '', 7)",
+    );
+    await type(page, 2, 1, "x'00'\n");
+    await type(page, 2, 2, "008");
+    await type(page, 1, 2, "'a' or 'b'");
+    await type(page, 0, 2, "8");
+    await save();
+    await panel.waitFor({ state: "detached" });
+    assert.deepEqual(await stored("a, b"), [
+      ["x'00'\n", "008"],
+      ["", "'a' or 'b'"],
+      ["", 8],
+    ]);
+    page.check();
+  },
+
+  "editing neither replaces another row nor reports a skipped row as written": async (world) => {
+    const { page, stored, save, panel } = await openNotes(
+      world,
+      "CREATE TABLE a_note(id INTEGER PRIMARY KEY, a TEXT UNIQUE ON CONFLICT REPLACE, constructor TEXT)",
+      "INSERT INTO a_note(a) VALUES('a1'), ('a2'), ('a3')",
+      "CREATE TRIGGER skip_insert BEFORE INSERT ON a_note WHEN new.a = 'skip' BEGIN SELECT RAISE(IGNORE); END",
+      "CREATE TRIGGER skip_update BEFORE UPDATE ON a_note WHEN new.a = 'skip' BEGIN SELECT RAISE(IGNORE); END",
+    );
+    await type(page, 0, 1, "a1");
+    await save();
+    await panel.getByText("UNIQUE constraint failed").waitFor();
+    await type(page, 0, 1, "skip");
+    await save();
+    await panel.getByText("A trigger or cascade may have changed or skipped it.").waitFor();
+    await page.getByRole("button", { name: "Insert row" }).click();
+    const dialog = page.getByRole("dialog");
+    for (const [value, error] of [
+      ["a1", "UNIQUE constraint failed"],
+      ["skip", "No row was inserted"],
+    ]) {
+      await dialog.getByRole("textbox").nth(1).fill(value);
+      await page.keyboard.press("Enter");
+      await dialog.getByText(error).waitFor();
+    }
+    assert.deepEqual((await stored("a")).flat(), ["a1", "a2", "a3"]);
+    page.check();
+  },
+
+  "editing waits for the end of an open transaction": async (world) => {
+    const { page, stored, save, panel } = await openNotes(world);
+    await type(page, 0, 1, "afterward");
+    await goTo(page, "Query");
+    await runScript(page, "BEGIN");
+    await page.getByText("A transaction is open.").waitFor();
+    await page.goBack();
+    await panel.getByText("Commit or roll back the transaction before you save.").waitFor();
+    await page.keyboard.press("Control+Enter");
+    assert.ok(await page.getByRole("button", { name: "Insert row" }).isDisabled());
+    await page.getByRole("button", { name: "Roll back" }).click();
+    await page.getByText("The transaction was rolled back.").waitFor();
+    assert.deepEqual((await stored("a")).flat(), ["a1", "a2", "a3"]);
+    await save();
+    await panel.waitFor({ state: "detached" });
+    assert.deepEqual((await stored("a")).flat(), ["a1", "a2", "afterward"]);
     page.check();
   },
 

@@ -100,6 +100,26 @@ export const permissions = {
     page.check();
   },
 
+  "a user who is restricted to tables is not promised a cascade that depends on the cluster setting": async (world) => {
+    const body = JSON.stringify([
+      "CREATE TABLE team(id INTEGER PRIMARY KEY)",
+      "CREATE TABLE team_member(id INTEGER PRIMARY KEY, team REFERENCES team ON DELETE CASCADE)",
+      "INSERT INTO team VALUES(1)",
+      "INSERT INTO team_member VALUES(1, 1)",
+    ]);
+    await fetchAs(process.env.QUORLITE_USER, "/db/execute", { method: "POST", body });
+    const page = await openAs("coach", ["ui", "team:select", "team:delete", "team_member:select"], world);
+    await page.getByRole("button", { name: "Delete row 1" }).click();
+    await page.getByText("If the cluster enforces foreign keys, the delete can cascade").waitFor();
+    assert.equal(await page.getByText("The delete cascades").count(), 0);
+    assert.equal(await page.getByRole("button", { name: "Actions for team" }).count(), 0);
+    await page.getByRole("button", { name: "Save 1 row" }).click();
+    await page.getByText("1 row changed at log index").waitFor();
+    const members = await fetchAs(process.env.QUORLITE_USER, "/db/query?q=SELECT+count(*)+FROM+team_member");
+    assert.deepEqual((await members.json()).results[0].values, [[1]]);
+    page.check();
+  },
+
   "a login lasts until a revocation or a logout, and only in its tab": async (world) => {
     const page = await openAs("helper", ["execute", "query", "ui"], world);
     await cell(page, 0, 1).waitFor();

@@ -83,6 +83,31 @@ export const running = {
     page.check();
   },
 
+  "running skips later statements if an error has rolled back the transaction": async (world) => {
+    const { page, balances } = await openAccounts(world);
+    await runScript(
+      page,
+      "BEGIN; UPDATE account SET balance = 5 WHERE id = 1; INSERT OR ROLLBACK INTO account VALUES(1, 0)",
+    );
+    await page.getByText("The transaction failed. None of its changes were committed.").waitFor();
+    await runScript(page, "UPDATE account SET balance = 25 WHERE id = 2");
+    await page.getByText("Skipped because the transaction has failed.").waitFor();
+    assert.deepEqual(await balances(), [10, 20]);
+    page.check();
+  },
+
+  "running sets user_version, and does not bind text as a BLOB": async (world) => {
+    const { page, url } = await openAccounts(world);
+    await runScript(page, "PRAGMA user_version = 5");
+    await page.getByText("Done.").waitFor();
+    assert.deepEqual(await world.select(url, "PRAGMA user_version"), [[5]]);
+    await write(page, "SELECT ?");
+    await page.getByLabel("Value of ?1").fill("'x''00'''");
+    await page.keyboard.press("Enter");
+    await page.getByRole("alert").getByText("would be bound as a BLOB").waitFor();
+    page.check();
+  },
+
   "running shows the failure of a long script, and that every statement was rolled back": async (world) => {
     const { page, balances } = await openAccounts(world);
     await runScript(page, `${"INSERT INTO account(balance) VALUES(1);\n".repeat(39)}INSERT INTO account VALUES(1, 1);`);
