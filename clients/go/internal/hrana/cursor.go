@@ -3,7 +3,7 @@ package hrana
 import (
 	"bufio"
 	"database/sql/driver"
-	"encoding/json"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -36,8 +36,8 @@ type Cursor struct {
 	baton   string
 	columns []Column
 
-	buffered   [][]driver.Value // the rows that Next returns before it reads from body
-	isComplete bool             // whether the server has reported the end of the result
+	buffered   [][]byte // the encoded rows that Next returns before it reads from body
+	isComplete bool     // whether the server has reported the end of the result
 }
 
 // An event is one line of the response.
@@ -83,11 +83,11 @@ func (c *Cursor) readColumns() error {
 
 func (c *Cursor) fillBuffer(bufferBytes int) error {
 	for sizeBytes := 0; sizeBytes <= bufferBytes; {
-		row := make([]driver.Value, len(c.columns))
-		switch err := c.readRow(row); err {
+		switch row, err := c.readRow(); err {
 		case nil:
 			c.buffered = append(c.buffered, row)
-			sizeBytes += rowBytes(row)
+			// A BLOB has three quarters of the size of its Base64 encoding.
+			sizeBytes += len(c.columns)*valueOverheadBytes + len(row)*3/4
 		case io.EOF:
 			return nil
 		default:
@@ -95,19 +95,6 @@ func (c *Cursor) fillBuffer(bufferBytes int) error {
 		}
 	}
 	return nil
-}
-
-func rowBytes(row []driver.Value) int {
-	sizeBytes := len(row) * valueOverheadBytes
-	for _, value := range row {
-		switch value := value.(type) {
-		case string:
-			sizeBytes += len(value)
-		case []byte:
-			sizeBytes += len(value)
-		}
-	}
-	return sizeBytes
 }
 
 // Baton returns the baton for the next request, which can be sent while the cursor is still open.
@@ -119,12 +106,16 @@ func (c *Cursor) Columns() []Column { return c.columns }
 // Next stores the next row in dest. It returns io.EOF only if the server has reported the end of the result.
 func (c *Cursor) Next(dest []driver.Value) error {
 	if len(c.buffered) == 0 {
-		return c.readRow(dest)
+		row, err := c.readRow()
+		if err != nil {
+			return err
+		}
+		return DecodeRow(row, dest)
 	}
-	copy(dest, c.buffered[0])
+	row := c.buffered[0]
 	c.buffered[0] = nil // The slice's array would otherwise keep the row in memory.
 	c.buffered = c.buffered[1:]
-	return nil
+	return DecodeRow(row, dest)
 }
 
 // Close discards the remaining rows.
@@ -133,22 +124,22 @@ func (c *Cursor) Close() error {
 	return c.body.Close()
 }
 
-func (c *Cursor) readRow(dest []driver.Value) error {
+func (c *Cursor) readRow() ([]byte, error) {
 	for !c.isComplete {
 		e, err := c.readEvent()
 		if err != nil {
-			return err
+			return nil, err
 		}
 		switch {
 		case e.row != nil:
-			return DecodeRow(e.row, dest)
+			return e.row, nil
 		case e.Type == "step_end":
 			c.isComplete = true
 			// Reading to the end only allows the HTTP connection to be reused.
 			_, _ = io.Copy(io.Discard, c.body)
 		}
 	}
-	return io.EOF
+	return nil, io.EOF
 }
 
 func (c *Cursor) readEvent() (event, error) {

@@ -2,7 +2,8 @@ package hrana
 
 import (
 	"database/sql/driver"
-	"encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -32,9 +33,9 @@ type Response struct {
 
 // A Result is the complete result of a statement.
 type Result struct {
-	Cols         []Column          `json:"cols"`
-	Rows         []json.RawMessage `json:"rows"`
-	RowsAffected int64             `json:"affected_row_count"`
+	Cols         []Column         `json:"cols"`
+	Rows         []jsontext.Value `json:"rows"`
+	RowsAffected int64            `json:"affected_row_count"`
 	// LastInsertID is nil unless the statement is an INSERT whose rowid is not withheld.
 	LastInsertID *int64 `json:"last_insert_rowid,string"`
 	// IsRowIDWithheld means that the connection no longer has a last rowid.

@@ -7,12 +7,12 @@
 package hrana
 
 import (
-	"bytes"
 	"database/sql/driver"
 	"encoding/base64"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 )
 
@@ -31,7 +31,8 @@ type Statement []byte
 // EncodeStatement encodes a statement with positional arguments. Each argument must be nil, an int64, a float64, a
 // []byte or a string of valid UTF-8. As in SQLite, NaN becomes NULL.
 func EncodeStatement(sql string, args ...driver.Value) Statement {
-	out := appendString([]byte(`{"sql":`), sql)
+	out := make([]byte, 0, estimateBytes(sql, args))
+	out = appendString(append(out, `{"sql":`...), sql)
 	out = append(out, `,"args":[`...)
 	for i, arg := range args {
 		if i > 0 {
@@ -42,16 +43,31 @@ func EncodeStatement(sql string, args ...driver.Value) Statement {
 	return append(out, "]}"...)
 }
 
+// estimateBytes returns a size that is enough for most statements, so that a large argument is not copied repeatedly.
+func estimateBytes(sql string, args []driver.Value) int {
+	sizeBytes := len(sql) + (len(args)+1)*valueOverheadBytes
+	for _, arg := range args {
+		switch arg := arg.(type) {
+		case string:
+			sizeBytes += len(arg)
+		case []byte:
+			sizeBytes += base64.RawStdEncoding.EncodedLen(len(arg))
+		}
+	}
+	return sizeBytes
+}
+
 // EncodePipeline returns the body of a request to [PipelinePath]. An empty baton starts a new session.
 //
 // Unless begin is nil, it runs first, and statement runs only if begin has succeeded.
 func EncodePipeline(baton string, begin, statement Statement) []byte {
 	// Only a batch distinguishes a statement whose rows are too large from a request that was not executed.
-	out := fmt.Appendf(nil, `{"baton":%s,"requests":[{"type":"batch","batch":{"steps":[{`, encodeBaton(baton))
+	start := []byte(`,"requests":[{"type":"batch","batch":{"steps":[{"stmt":`)
 	if begin != nil {
-		out = fmt.Appendf(out, `"stmt":%s},{"condition":{"type":"ok","step":0},`, begin)
+		start = slices.Concat(start, begin, []byte(`},{"condition":{"type":"ok","step":0},"stmt":`))
 	}
-	return fmt.Appendf(out, `"stmt":%s}]}},{"type":"get_autocommit"}]}`, statement)
+	end := []byte(`}]}},{"type":"get_autocommit"}]}`)
+	return slices.Concat([]byte(`{"baton":`), encodeBaton(baton), start, statement, end)
 }
 
 // EncodeCursor returns the body of a request to [CursorPath]. An empty baton starts a new session.
@@ -100,10 +116,6 @@ func formatFloat(value float64) string {
 }
 
 func appendString(out []byte, text string) []byte {
-	buffer := bytes.NewBuffer(out)
-	encoder := json.NewEncoder(buffer)
-	// Escaping would make each "<" count as six bytes toward the size limit.
-	encoder.SetEscapeHTML(false)
-	_ = encoder.Encode(text) // Encoding a string into memory cannot fail.
-	return bytes.TrimSuffix(buffer.Bytes(), []byte("\n"))
+	out, _ = jsontext.AppendQuote(out, text) // The callers have rejected invalid UTF-8.
+	return out
 }

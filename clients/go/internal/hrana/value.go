@@ -3,7 +3,9 @@ package hrana
 import (
 	"bytes"
 	"database/sql/driver"
-	"encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
+	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -35,57 +37,65 @@ func (e *Error) Error() string { return e.Message }
 //
 //	[null, 1, 1.0, "text", {"blob":"AAE="}, {"text":"/w=="}, {"real":"-Infinity"}]
 func DecodeRow(row []byte, dest []driver.Value) error {
-	cells := make([]cell, 0, len(dest))
-	if err := json.Unmarshal(row, &cells); err != nil {
+	if err := json.Unmarshal(row, &rowDecoder{dest}); err != nil {
 		return fmt.Errorf("could not decode a row: %w", err)
-	}
-	if len(cells) != len(dest) {
-		return fmt.Errorf("received a row with %d values instead of %d", len(cells), len(dest))
-	}
-	for i, c := range cells {
-		dest[i] = c.value
 	}
 	return nil
 }
 
-// A cell is one value of a row. By default, package json would convert every number to a float64.
-type cell struct {
-	value driver.Value
+// A rowDecoder reads a row in one pass. By default, package json would convert every number to a float64.
+type rowDecoder struct {
+	dest []driver.Value
 }
 
-// UnmarshalJSON receives one valid JSON value.
-func (c *cell) UnmarshalJSON(data []byte) (err error) {
-	switch first := data[0]; {
-	case first == 'n':
-		c.value = nil
-	case first == '"':
-		c.value, err = decodeString(data)
-	case first == '{':
-		c.value, err = decodeObject(data)
-	case bytes.ContainsAny(data, ".eE"):
-		c.value, err = strconv.ParseFloat(string(data), 64)
-	default:
-		c.value, err = strconv.ParseInt(string(data), 10, 64)
+// UnmarshalJSONFrom implements [json.UnmarshalerFrom].
+func (r *rowDecoder) UnmarshalJSONFrom(decoder *jsontext.Decoder) error {
+	_, err := decoder.ReadToken()
+	for i := 0; err == nil && i < len(r.dest); i++ {
+		r.dest[i], err = readValue(decoder)
 	}
+	if err != nil {
+		return err
+	}
+	if decoder.PeekKind() != ']' {
+		return fmt.Errorf("expected only %d values", len(r.dest))
+	}
+	_, err = decoder.ReadToken()
 	return err
 }
 
-func decodeString(data []byte) (string, error) {
-	if bytes.IndexByte(data, '\\') < 0 {
-		return string(data[1 : len(data)-1]), nil
+func readValue(decoder *jsontext.Decoder) (driver.Value, error) {
+	if decoder.PeekKind() == '{' {
+		return readObject(decoder)
 	}
-	var text string
-	err := json.Unmarshal(data, &text)
-	return text, err
+	switch data, err := decoder.ReadValue(); {
+	case err != nil || data.Kind() == 'n':
+		return nil, err
+	case data.Kind() == '"':
+		text, err := unquote(data)
+		return string(text), err
+	case bytes.ContainsAny(data, ".eE"):
+		return strconv.ParseFloat(string(data), 64)
+	default:
+		return strconv.ParseInt(string(data), 10, 64)
+	}
 }
 
-func decodeObject(data []byte) (driver.Value, error) {
+// unquote returns the text of a valid JSON string, without a copy if possible.
+func unquote(data jsontext.Value) ([]byte, error) {
+	if bytes.IndexByte(data, '\\') < 0 {
+		return data[1 : len(data)-1], nil
+	}
+	return jsontext.AppendUnquote(nil, data)
+}
+
+func readObject(decoder *jsontext.Decoder) (driver.Value, error) {
 	var object struct {
 		Blob []byte `json:"blob"`
 		Text []byte `json:"text"` // not valid UTF-8
 		Real string `json:"real"`
 	}
-	switch err := json.Unmarshal(data, &object); {
+	switch err := json.UnmarshalDecode(decoder, &object); {
 	case err != nil:
 		return nil, err
 	case object.Blob != nil:
@@ -97,6 +107,6 @@ func decodeObject(data []byte) (driver.Value, error) {
 	case object.Real == "-Infinity":
 		return math.Inf(-1), nil
 	default:
-		return nil, fmt.Errorf("unknown value %.50s", data)
+		return nil, errors.New("unknown kind of value")
 	}
 }
