@@ -1,7 +1,8 @@
 import { LocalReads } from './local.js'
-import { type Fetch, NodeSet } from './nodes.js'
+import { NodeSet } from './nodes.js'
 import { Pipeline } from './pipeline.js'
 import { RetriedRequest, generateKey } from './request.js'
+import { type Fetch, globalFetch } from './transport.js'
 
 const CONSISTENCY_LEVELS = ['linearizable', 'strong', 'weak', 'none', 'auto'] as const
 const TRANSACTION_MODES = ['write', 'concurrent'] as const
@@ -18,7 +19,7 @@ export interface ClusterOptions {
   consistency?: (typeof CONSISTENCY_LEVELS)[number]
   /**
    * With `none` or `auto`, the maximum age of the data, in seconds as in the other drivers. If a node's data may be
-   * older, a query fails with "stale read", and `watch()` moves to another node. By default, there is no limit.
+   * older, queries and `watch()` move to another listed node. By default, there is no limit.
    */
   freshness?: number
   /**
@@ -63,7 +64,7 @@ export const settingsByFetch = new WeakMap<ClusterConfig['fetch'], ClusterSettin
  */
 export function cluster(urls: string | readonly string[], options: ClusterOptions = {}): ClusterConfig {
   checkOptions(options)
-  const { consistency, freshness, retryTimeoutMs = 30_000, fetch: send = (url, init) => fetch(url, init) } = options
+  const { consistency, freshness, retryTimeoutMs = 30_000, fetch: send = globalFetch } = options
   const isConcurrent = options.transactionMode === 'concurrent'
   const nodes = new NodeSet(parseNodeUrls(urls), send)
   const readsLocally = consistency === 'none' || consistency === 'auto'
@@ -88,9 +89,10 @@ export function cluster(urls: string | readonly string[], options: ClusterOption
       const pipeline = body && (isConcurrent || localReads) ? Pipeline.parse(body) : undefined
       if (isConcurrent) body = pipeline?.encodeAsConcurrent() ?? body
 
-      const key = await generateKey()
-      const route = pipeline && (await localReads?.startRoute(pipeline, request.headers))
-      return new RetriedRequest(nodes, request, { path, body, key }, retryTimeoutMs, route).send()
+      const headers = Object.fromEntries(request.headers)
+      const key = await generateKey(send)
+      const route = pipeline && (await localReads?.startRoute(pipeline, headers))
+      return new RetriedRequest(nodes, request, { path, headers, body, key }, retryTimeoutMs, route).send()
     },
   }
   settingsByFetch.set(config.fetch, { urls: nodes.urls, send, readParameters, retryTimeoutMs })

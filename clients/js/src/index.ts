@@ -1,6 +1,6 @@
 // Failover for `@libsql/client` and the ORMs that are built on it.
 //
-// The package uses only web APIs. Requests share plain values, but never a promise or a timer, because Cloudflare's
+// The package needs only web APIs. Requests share plain values, but never a promise or a timer, because Cloudflare's
 // workerd cancels both when the incoming request that created them ends.
 
 export { type ClusterConfig, type ClusterOptions, cluster } from './cluster.js'

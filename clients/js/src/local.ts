@@ -6,8 +6,8 @@
 import type { NodeSet, Reply } from './nodes.js'
 import type { Pipeline } from './pipeline.js'
 import { NodeSearch } from './search.js'
-import { parseJson } from './steps.js'
 import { runInScope, sleep } from './time.js'
+import type { HeaderFields } from './transport.js'
 
 const RECOVERY_CHECK_INTERVAL_MS = 2000
 
@@ -16,6 +16,9 @@ const RECOVERY_CHECK_WAIT_MS = 100
 
 /** Limits the memory for transactions that the application has abandoned. A forgotten transaction still works. */
 const TRANSACTIONS_MAX = 1024
+
+/** The error of a node whose data is older than `freshness`. User data cannot match, because its quotes are escaped. */
+const STALE_READ = '{"message":"SQLite error: stale read","code":"SQLITE_UNKNOWN"'
 
 /** What a node has failed to do since its last readiness check. A node without a leader fails only writes. */
 type Outage = 'writes' | 'everything'
@@ -33,7 +36,7 @@ export class LocalReads {
 
   constructor(readonly nodes: NodeSet) {}
 
-  async startRoute(pipeline: Pipeline, headers: Headers): Promise<LocalRoute> {
+  async startRoute(pipeline: Pipeline, headers: HeaderFields): Promise<LocalRoute> {
     const transaction = this.transactionsByBaton.get(pipeline.baton)
     this.transactionsByBaton.delete(pipeline.baton)
     await this.checkRecovery(headers)
@@ -51,7 +54,7 @@ export class LocalReads {
   }
 
   /** Checks the readiness of the failed nodes up to the local node, if that is due. */
-  private async checkRecovery(headers: Headers): Promise<void> {
+  private async checkRecovery(headers: HeaderFields): Promise<void> {
     if (this.outagesByUrl.size === 0 || performance.now() < this.recoveryCheckAt) return
     this.recoveryCheckAt = performance.now() + RECOVERY_CHECK_INTERVAL_MS
     const search = new NodeSearch(this.nodes, headers)
@@ -97,6 +100,11 @@ export class LocalRoute {
     return this.shared.outagesByUrl.has(url) || this.shared.nodes.isKnownVoter(url) ? undefined : url
   }
 
+  /** Returns whether another node should serve this read. An open transaction stays on its node. */
+  isStaleRead(reply: Reply): boolean {
+    return this.isRead && !this.transactionUrl && reply.body.includes(STALE_READ)
+  }
+
   /** Records a failed attempt or probe. `reply` is its response, if there was one. */
   recordFailure(url: string, reply?: Reply): void {
     const { outagesByUrl } = this.shared
@@ -106,11 +114,11 @@ export class LocalRoute {
   }
 
   /** Records the outcome of the request, so that its transaction continues on the same node. */
-  recordOutcome({ url, body }: Reply): void {
+  recordOutcome({ url, json }: Reply): void {
     const { shared, isRead } = this
     // After all nodes have failed, none may become ready, e.g. because the cluster has no leader.
     if (isRead && !shared.findLocalUrl()) shared.outagesByUrl.set(url, 'writes')
-    const baton = this.leavesTransactionOpen && parseJson(body)?.baton
+    const baton = this.leavesTransactionOpen && json?.baton
     if (baton) shared.recordTransaction(baton, { url, isRead })
   }
 }

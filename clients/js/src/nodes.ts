@@ -1,15 +1,13 @@
 // What the requests to one cluster share: the node to use, and a recent log index.
 
-/** The form in which this package calls `fetch`. */
-export type Fetch = (url: string, init: RequestInit) => Promise<Response>
+import { type Fetch, type HttpRequest, type HttpResponse, sendRequest } from './transport.js'
 
 /** A complete response from a node or a gateway. */
-export interface Reply {
+export interface Reply extends HttpResponse {
   /** The listed URL that responded. */
   url: string
-  status: number
-  headers: Headers
-  body: string
+  /** The parsed body, unless it has another content type or is invalid. */
+  json: { error?: string; baton?: string | null } | undefined
   /** The header `X-Quorlite-Next`, which a gateway's own responses do not have. */
   next: string | null
   /** A recent log index. A node that is starting has none. */
@@ -69,26 +67,27 @@ export class NodeSet {
     if (this.selection?.url === url) this.selection = undefined
   }
 
-  /** Sends one HTTP request, and reads the whole response. A redirect is not followed, because it can lead anywhere. */
-  async exchange(url: string, path: string, init: RequestInit): Promise<Reply> {
-    // Browsers and workerd reject a call of their `fetch` as a method of another object.
-    const { fetch } = this
-    // Next.js would otherwise cache even the response to a POST.
-    const response = await fetch(url + path, { ...init, redirect: 'manual', cache: 'no-store' })
-    const { status, headers } = response
-    // The request has been sent, so this error must not count as a control-flow error.
-    const body = await response.text().catch((cause) => {
-      throw new Error('incomplete response', { cause })
-    })
+  /** Sends one HTTP request, and reads the whole response. */
+  async exchange(url: string, path: string, request: HttpRequest): Promise<Reply> {
+    const { status, headers, body } = await sendRequest(this.fetch, url + path, request)
     return {
       url,
       status,
       headers,
       body,
-      next: headers.get('X-Quorlite-Next'),
-      index: headers.get('X-Quorlite-Key-Since'),
-      isLeader: headers.has('X-Quorlite-Leader'),
-      isReplica: headers.has('X-Quorlite-Replica'),
+      json: headers['content-type'] === 'application/json' ? parseJson(body) : undefined,
+      next: headers['x-quorlite-next'] ?? null,
+      index: headers['x-quorlite-key-since'] ?? null,
+      isLeader: 'x-quorlite-leader' in headers,
+      isReplica: 'x-quorlite-replica' in headers,
     }
+  }
+}
+
+function parseJson(text: string): Reply['json'] {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return undefined
   }
 }

@@ -6,6 +6,7 @@ import type { NodeSet, Reply } from './nodes.js'
 import { NodeSearch } from './search.js'
 import { type Mark, type Step, classifyError, classifyReply, describeReply } from './steps.js'
 import { type Scope, runInScope, sleep } from './time.js'
+import { type Fetch, type HeaderFields, findDispatcher } from './transport.js'
 
 const BACKOFF_MIN_MS = 10
 const BACKOFF_MAX_MS = 200
@@ -23,6 +24,7 @@ type AttemptResult = { step: 'done'; reply: Reply } | { step: Exclude<Step, 'don
 /** What every attempt of a request sends. */
 interface Message {
   path: string
+  headers: HeaderFields
   body: ArrayBuffer | null
   key: string
 }
@@ -43,7 +45,7 @@ export class RetriedRequest {
     private readonly retryTimeoutMs: number,
     private readonly route?: LocalRoute,
   ) {
-    this.search = new NodeSearch(nodes, request.headers)
+    this.search = new NodeSearch(nodes, message.headers)
   }
 
   /** Returns the response that is the outcome of all attempts, or throws a {@link QuorliteError}. */
@@ -55,8 +57,7 @@ export class RetriedRequest {
       if (result.step === 'refresh') result = await this.attempt(url)
       if (result.step === 'done') {
         this.route?.recordOutcome(result.reply)
-        const { body, status, headers } = result.reply
-        return new Response(body, { status, headers })
+        return makeResponse(result.reply)
       }
 
       const { step, reason } = result
@@ -118,12 +119,14 @@ export class RetriedRequest {
 
   private attempt(url: string): Promise<AttemptResult> {
     if (this.mark === 'first') this.keySince = this.nodes.index
-    const headers = new Headers(this.request.headers)
-    // Unlike with Idempotency-Key, the server cancels the write of a client that has disconnected.
-    headers.set('X-Quorlite-Proxy-Key', this.message.key)
-    headers.set('X-Quorlite-Key-Since', this.keySince)
-    headers.set('X-Quorlite-Attempt', this.mark)
-    headers.set('X-Quorlite-Attempt-Number', String(this.attempts++))
+    const headers = {
+      ...this.message.headers,
+      // Unlike with Idempotency-Key, the server cancels the write of a client that has disconnected.
+      'x-quorlite-proxy-key': this.message.key,
+      'x-quorlite-key-since': this.keySince,
+      'x-quorlite-attempt': this.mark,
+      'x-quorlite-attempt-number': String(this.attempts++),
+    }
 
     return runInScope(this.request.signal, async (scope) => {
       void this.cancelIfUnresponsive(url, scope)
@@ -132,6 +135,7 @@ export class RetriedRequest {
         const reply = await this.nodes.exchange(url, this.message.path, init)
         this.nodes.recordReply(reply)
         const step = classifyReply(reply, this.mark)
+        if (step === 'done' && this.route?.isStaleRead(reply)) return { step: 'retry', reason: 'stale read', reply }
         return step === 'done' ? { step, reply } : { step, reason: describeReply(reply), reply }
       } catch (error) {
         if (this.mark === 'first' && isControlFlowError(error)) throw error
@@ -195,15 +199,23 @@ export class RetriedRequest {
   }
 }
 
+/** Returns a response whose `json()` does not parse the body a second time. */
+function makeResponse({ body, status, headers, json }: Reply): Response {
+  const response = new Response(body, { status, headers })
+  if (json !== undefined) response.json = async () => json
+  return response
+}
+
 /**
  * Returns 128 new random bits. A stored prefix or counter would repeat in instances that start from one memory
  * snapshot.
  *
- * Next.js rejects `getRandomValues()` while it prerenders a page, but accepts `generateKey()`. Browsers provide
- * `crypto.subtle` only to pages that use HTTPS.
+ * Next.js rejects `getRandomValues()` while it prerenders a page, but accepts the far slower `generateKey()`. It
+ * replaces `fetch`, so a request that has a dispatcher is not affected. Browsers provide `crypto.subtle` only to pages
+ * that use HTTPS.
  */
-export async function generateKey(): Promise<string> {
-  if (!crypto.subtle?.generateKey) return crypto.getRandomValues(new Uint32Array(4)).join('-')
+export async function generateKey(send: Fetch): Promise<string> {
+  if (findDispatcher(send) || !crypto.subtle?.generateKey) return crypto.getRandomValues(new Uint32Array(4)).join('-')
   const key = await crypto.subtle.generateKey({ name: 'AES-GCM', length: 128 }, true, ['encrypt'])
   return new Uint32Array(await crypto.subtle.exportKey('raw', key)).join('-')
 }

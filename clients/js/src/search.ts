@@ -9,6 +9,7 @@ import { describeError, isCertificateError, isControlFlowError } from './errors.
 import type { NodeSet, Reply } from './nodes.js'
 import { describeReply } from './steps.js'
 import { runInScope } from './time.js'
+import type { HeaderFields } from './transport.js'
 
 /** The first timeout of a probe. It doubles, so that a slow network cannot make a request fail forever. */
 const TIMEOUT_FIRST_MS = 3000
@@ -33,7 +34,7 @@ export class NodeSearch {
   /** Probes have the request's `headers`, because a gateway may require its credentials for every path. */
   constructor(
     private readonly nodes: NodeSet,
-    private readonly headers: Headers,
+    private readonly headers: HeaderFields,
   ) {}
 
   /** Returns the best response to a probe of `urls`. It is a gateway's response only if no node has responded. */
@@ -95,9 +96,8 @@ export class NodeSearch {
   }
 
   private probe(url: string, path: string, signal: AbortSignal): Promise<Reply> {
-    const headers = new Headers(this.headers)
-    headers.set('X-Quorlite-Attempt', 'first')
-    return this.nodes.exchange(url, path, { headers, signal })
+    const headers = { ...this.headers, 'x-quorlite-attempt': 'first' }
+    return this.nodes.exchange(url, path, { method: 'GET', headers, body: null, signal })
   }
 
   private getTimeoutMs(): number {

@@ -22,9 +22,9 @@ export function classifyReply(reply: Reply, mark: Mark): Step {
 }
 
 /** Detects results that `fetch` considers complete, e.g. because a gateway ends each body by closing the connection. */
-function isTruncated({ status, headers, body }: Reply): boolean {
+function isTruncated({ status, headers, body, json }: Reply): boolean {
   if (status !== 200) return false
-  return body === '' || (headers.get('Content-Type') === 'application/json' && parseJson(body) === undefined)
+  return body === '' || (headers['content-type'] === 'application/json' && json === undefined)
 }
 
 /**
@@ -39,16 +39,8 @@ export function classifyError(error: unknown): 'retry' | 'lost' {
 }
 
 /** Describes a response that was not the outcome of its request. Results are omitted, because they are user data. */
-export function describeReply({ status, next, body }: Reply): string {
+export function describeReply({ status, next, body, json }: Reply): string {
   if (next === null) return `status ${status} without X-Quorlite-Next, from a gateway or another server`
   if (status === 200) return 'incomplete response'
-  return `${parseJson(body)?.error ?? body.trim()} (status ${status})`
-}
-
-export function parseJson(text: string): { error?: string; baton?: string | null } | undefined {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
+  return `${json?.error ?? body.trim()} (status ${status})`
 }

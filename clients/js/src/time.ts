@@ -12,6 +12,9 @@ export function sleep(delayMs: number, signal?: AbortSignal): Promise<void> {
   })
 }
 
+/** Why a scope is canceled after its work. Creating an error each time would cost more than the rest of the scope. */
+const ENDED = new Error('the request has ended')
+
 /** A group of requests and timers that are canceled together. */
 export interface Scope {
   signal: AbortSignal
@@ -34,6 +37,6 @@ export async function runInScope<T>(parent: AbortSignal | undefined, work: (scop
     return await work({ signal, cancelAfter })
   } finally {
     parent?.removeEventListener('abort', cancel)
-    cancel()
+    controller.abort(ENDED)
   }
 }

@@ -1,4 +1,4 @@
-// Tests how the real `fetch` handles responses that no healthy node sends.
+// Tests how the real `fetch` and its dispatcher handle cancellations, and responses that no healthy node sends.
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -8,36 +8,74 @@ import { cluster } from 'quorlite'
 
 const HEAD = 'HTTP/1.1 200 OK\r\nConnection: close\r\nX-Quorlite-Next: done\r\nContent-Type: application/json\r\n'
 
-/** Sends a request to a server that responds to the first attempt with `bytes`, and to others with their mark. */
-async function sendWithFirstResponse(t, bytes) {
+const TRANSPORTS = { dispatcher: {}, fetch: { fetch } }
+
+/** Starts a server whose `handle` receives the first attempt. Other requests receive their mark. Returns a client. */
+async function connect(t, handle, options) {
   const server = createServer(async (request, response) => {
     await once(request.resume(), 'end')
     const mark = request.headers['x-quorlite-attempt']
-    if (request.url === '/v2/pipeline' && mark === 'first') request.socket.end(bytes)
+    if (request.url === '/v2/pipeline' && mark === 'first') handle(request)
     else response.setHeader('X-Quorlite-Next', 'done').end(mark)
   })
   await once(server.listen(0, '127.0.0.1'), 'listening')
   t.after(() => server.close().closeAllConnections())
-  const { url, fetch } = cluster([`http://127.0.0.1:${server.address().port}`])
-  return (await fetch(`${url}v2/pipeline`, { method: 'POST', body: '{}' })).text()
+  const { url, fetch } = cluster([`http://127.0.0.1:${server.address().port}`], options)
+  return async (signal) => (await fetch(`${url}v2/pipeline`, { method: 'POST', body: '{}', signal })).text()
 }
 
-test('a response that ends within its headers or its body is a lost connection', async (t) => {
-  for (const bytes of [
-    'HTTP/1.1 2',
-    'HTTP/1.1 200 OK\r\n',
-    'HTTP/1.1 200 OK\r\nX-Quorlite-Next: do',
-    HEAD,
-    `${HEAD}\r\n`,
-    `${HEAD}\r\n{"results":[{}`,
-    `${HEAD}Content-Length: 9\r\n\r\n{`,
-    `${HEAD}Transfer-Encoding: chunked\r\n\r\n1\r\n{\r\n`,
-  ]) {
-    assert.equal(await sendWithFirstResponse(t, bytes), 'resend', bytes)
-  }
-})
+async function sendWithFirstResponse(t, bytes, options) {
+  const send = await connect(t, ({ socket }) => socket.end(bytes), options)
+  return send()
+}
 
-test('a redirect is not followed', async (t) => {
-  const redirect = 'HTTP/1.1 307 Moved\r\nLocation: /elsewhere\r\nConnection: close\r\nContent-Length: 0\r\n\r\n'
-  await assert.rejects(sendWithFirstResponse(t, redirect), { code: 'TRANSACTION_UNKNOWN', message: /status 307/ })
+for (const [name, options] of Object.entries(TRANSPORTS)) {
+  test(`${name}: a response that ends within its headers or its body is a lost connection`, async (t) => {
+    for (const bytes of [
+      'HTTP/1.1 2',
+      'HTTP/1.1 200 OK\r\n',
+      'HTTP/1.1 200 OK\r\nX-Quorlite-Next: do',
+      HEAD,
+      `${HEAD}\r\n`,
+      `${HEAD}\r\n{"results":[{}`,
+      `${HEAD}Content-Length: 9\r\n\r\n{`,
+      `${HEAD}Transfer-Encoding: chunked\r\n\r\n1\r\n{\r\n`,
+    ]) {
+      assert.equal(await sendWithFirstResponse(t, bytes, options), 'resend', bytes)
+    }
+  })
+
+  test(`${name}: a redirect is not followed`, async (t) => {
+    const redirect = 'HTTP/1.1 307 Moved\r\nLocation: /elsewhere\r\nConnection: close\r\nContent-Length: 0\r\n\r\n'
+    await assert.rejects(sendWithFirstResponse(t, redirect, options), {
+      code: 'TRANSACTION_UNKNOWN',
+      message: /status 307/,
+    })
+  })
+
+  test(`${name}: a character can span two chunks`, async (t) => {
+    const chunks = '2\r\n"\xc3\r\n2\r\n\xa9"\r\n0\r\n\r\n'
+    const bytes = Buffer.from(`${HEAD}Transfer-Encoding: chunked\r\n\r\n${chunks}`, 'latin1')
+    assert.equal(await sendWithFirstResponse(t, bytes, options), '"é"')
+  })
+
+  test(`${name}: a cancellation closes the connection, so that the node stops the statement`, async (t) => {
+    const controller = new AbortController()
+    let closed
+    const cancel = ({ socket }) => {
+      closed = once(socket, 'close')
+      controller.abort()
+    }
+    const send = await connect(t, cancel, options)
+    await assert.rejects(send(controller.signal), { code: 'TRANSACTION_UNKNOWN' })
+    await closed
+  })
+}
+
+test('requests bypass only the built-in fetch', async (t) => {
+  // Of the two transports, only `fetch` adds this header.
+  const send = await connect(t, ({ socket, headers }) => socket.end(`${HEAD}\r\n${'sec-fetch-mode' in headers}`))
+  assert.equal(await send(), 'false')
+  t.mock.method(globalThis, 'fetch')
+  assert.equal(await send(), 'true')
 })

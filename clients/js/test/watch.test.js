@@ -60,7 +60,7 @@ for (const signal of ['SIGKILL', 'SIGSTOP']) {
   })
 }
 
-test('with freshness, watch leaves a replica that is cut off, and a query there fails', async (t) => {
+test('with freshness, watch and queries leave a replica that is cut off', async (t) => {
   const { voter, replica, cutOff, db } = await startReplicated(t)
   const config = cluster([replica.url, voter.url], { consistency: 'none', freshness: 2 })
   const next = follow(t, config)
@@ -68,7 +68,15 @@ test('with freshness, watch leaves a replica that is cut off, and a query there 
   cutOff()
   await db.execute('INSERT INTO t VALUES (1)')
   assert.deepEqual(await next(), [{ n: 1 }])
-  await assert.rejects(createClient(config).execute(QUERY), /stale read/)
+  const connect = (...nodes) => {
+    const urls = nodes.map((node) => node.url)
+    return createClient(cluster(urls, { consistency: 'none', freshness: 2 }))
+  }
+  assert.equal((await connect(replica, voter).execute(QUERY)).rows.length, 1)
+  const snapshot = await connect(replica, voter).transaction('read')
+  for (let query = 0; query < 2; query++) assert.equal((await snapshot.execute(QUERY)).rows.length, 1)
+  await snapshot.commit()
+  await assert.rejects(connect(replica).execute(QUERY), /stale read/)
   const unbounded = createClient(cluster([replica.url, voter.url], { consistency: 'none' }))
   assert.equal((await unbounded.execute(QUERY)).rows.length, 0)
 })
