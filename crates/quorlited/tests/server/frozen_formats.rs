@@ -22,7 +22,7 @@ use crate::support::streams::JsonLineStream;
 
 /// The directory for the formats that this release writes. After a format has changed, choose a new name here, and keep
 /// the old directory.
-const CURRENT_FIXTURE: &str = "v8";
+const CURRENT_FIXTURE: &str = "v9";
 
 /// A node's identity is bound to its advertised address, which a single node does not need to listen on. The retention
 /// periods of a century make the change feed and the idempotency keys independent of today's date.
@@ -124,10 +124,12 @@ async fn frozen_format_of_sqlite_results() {
     assert_archive_replays(&fixture).await;
 }
 
-/// Only 0.3.0 can write this fixture.
+/// Both archives contain the same writes. Only a release whose newest version is the fixture's can write it.
 #[tokio::test]
 async fn frozen_format_of_the_rules_that_version_9_has_changed() {
-    assert_archive_replays(&fixtures::directory().join("version-8-rules")).await;
+    for name in ["version-8-rules", "version-9-rules"] {
+        assert_archive_replays(&fixtures::directory().join(name)).await;
+    }
 }
 
 /// Restores the log archive of `fixture`, and compares the hashes of the result with the recorded ones.
