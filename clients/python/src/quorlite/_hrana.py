@@ -36,7 +36,7 @@ _IS_IN_TRANSACTION = b'{"type":"not","cond":{"type":"is_autocommit"}}'
 _VISIBLE_STEP_FIELDS = ("cols", "rows", "affected_row_count", "last_insert_rowid")
 _SKIPPED_MESSAGE = "the transaction was rolled back by an earlier error; run it again"
 
-_encode_string = json.JSONEncoder(ensure_ascii=False).encode
+_encode_string = json.encoder.encode_basestring
 _decode_json = json.JSONDecoder().raw_decode
 
 _ROW_START = ord("[")
@@ -93,12 +93,16 @@ def encode_batch(steps: Sequence[bytes], *, requires_transaction: bool) -> bytes
 def encode_pipeline(baton: str | None, batch: bytes) -> bytes:
     """Returns the body for `PIPELINE_PATH`."""
     requests = b'[{"type":"batch","batch":%s},{"type":"get_autocommit"}]' % batch
-    return b'{"baton":%s,"requests":%s}' % (_encode_string(baton).encode(), requests)
+    return b'{"baton":%s,"requests":%s}' % (_encode_baton(baton), requests)
 
 
 def encode_cursor(baton: str | None, batch: bytes) -> bytes:
     """Returns the body for `/v3/cursor`."""
-    return b'{"baton":%s,"batch":%s}' % (_encode_string(baton).encode(), batch)
+    return b'{"baton":%s,"batch":%s}' % (_encode_baton(baton), batch)
+
+
+def _encode_baton(baton: str | None) -> bytes:
+    return b"null" if baton is None else _encode_string(baton).encode()
 
 
 @dataclass

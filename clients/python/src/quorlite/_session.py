@@ -54,7 +54,7 @@ TRANSACTION_MODES = ("DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT")
 
 # The limits for one request of `executemany` or `executescript`. The size fits the smallest nodes.
 _BATCH_STEPS_MAX = 500
-_BATCH_BYTES_MAX = 512 * 1024
+BATCH_BYTES_MAX = 512 * 1024
 
 # A transaction that never receives its ROLLBACK is aborted by the server, so there is no need to try for long.
 _ROLLBACK_RETRY_TIMEOUT_S = 1.0
@@ -261,6 +261,13 @@ class Session:
         if self.has_transaction:
             raise sqlite3.OperationalError("cannot start a transaction within a transaction")
         self._deferred_begin = _hrana.encode_step(f"BEGIN {mode}")
+
+    def defer_begin_for_write(self) -> bool:
+        """Makes the next statement begin the transaction that a write would begin. Returns whether there is one."""
+        self._disown_inherited_transaction()
+        if begin := self._choose_begin(scan_statement("INSERT")):
+            [self._deferred_begin] = begin
+        return self.has_transaction
 
     @contextlib.contextmanager
     def forbid_commit(self) -> Iterator[None]:
@@ -722,7 +729,7 @@ def _split_into_batches(steps: Iterable[bytes]) -> Iterator[list[bytes]]:
     size = 0
     try:
         for step in steps:
-            if batch and (len(batch) == _BATCH_STEPS_MAX or size + len(step) > _BATCH_BYTES_MAX):
+            if batch and (len(batch) == _BATCH_STEPS_MAX or size + len(step) > BATCH_BYTES_MAX):
                 yield batch
                 batch, size = [], 0
             batch.append(step)

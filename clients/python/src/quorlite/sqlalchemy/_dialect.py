@@ -16,16 +16,20 @@ The dialect keeps the name `sqlite`, so that options such as `sqlite_where` and 
 """
 
 import contextlib
+import functools
+from collections.abc import Iterator
 from typing import Any, cast
 from urllib.parse import urlencode
 
-from sqlalchemy import URL, Connection, exc, pool
-from sqlalchemy.dialects.sqlite.base import SQLiteCompiler, SQLiteDialect, SQLiteExecutionContext
+from sqlalchemy import URL, Connection, Table, exc, pool
+from sqlalchemy.dialects.sqlite.base import SQLiteCompiler, SQLiteDialect
+from sqlalchemy.sql.compiler import InsertmanyvaluesSentinelOpts
 
 import quorlite
 from quorlite._page import Page, find_no_page
 from quorlite._settings import make_base_url
 from quorlite.sqlalchemy._async_adapter import AdaptedModule
+from quorlite.sqlalchemy._inserts import InsertContext
 
 
 class QuorliteCompiler(SQLiteCompiler):
@@ -33,6 +37,13 @@ class QuorliteCompiler(SQLiteCompiler):
 
     def for_update_clause(self, select: Any, **kw: Any) -> str:
         return " FOR UPDATE"
+
+    def _get_sentinel_column_for_table(self, table: Table) -> Any:
+        columns = super()._get_sentinel_column_for_table(table)
+        # Explicit values of an automatic key cannot identify the rows of a batch, because SQLite replaces NULL.
+        if columns and columns[0] is table.autoincrement_column and columns[0].key in (self.column_keys or ()):
+            return None
+        return columns
 
 
 class QuorliteDialect(SQLiteDialect):
@@ -42,6 +53,8 @@ class QuorliteDialect(SQLiteDialect):
     supports_statement_cache = True
     returns_native_bytes = True
     statement_compiler = QuorliteCompiler
+    execution_ctx_cls = InsertContext
+    insertmanyvalues_implicit_sentinel = InsertmanyvaluesSentinelOpts.ANY_AUTOINCREMENT
 
     @classmethod
     def import_dbapi(cls) -> Any:
@@ -106,6 +119,12 @@ class QuorliteDialect(SQLiteDialect):
     def detect_autocommit_setting(self, dbapi_conn: Any) -> bool:
         return dbapi_conn.autocommit is True
 
+    def _deliver_insertmanyvalues_batches(self, *args: Any) -> Iterator[Any]:
+        *_, rows, _, context = args
+        plan_batches = functools.partial(super()._deliver_insertmanyvalues_batches, *args)
+        has_automatic_keys = context.compiled._insertmanyvalues.implicit_sentinel
+        yield from context.plan_inserts(rows, plan_batches) if has_automatic_keys else plan_batches()
+
     def do_begin(self, dbapi_connection: Any) -> None:
         page = Page()
         dbapi_connection._session.find_page = lambda: page
@@ -149,7 +168,7 @@ class SqliteSchemeDialect(QuorliteDialect):
         return arguments, options
 
 
-class _AsyncExecutionContext(SQLiteExecutionContext):
+class _AsyncExecutionContext(InsertContext):
     def create_server_side_cursor(self) -> Any:
         return self._dbapi_connection.cursor(server_side=True)
 
