@@ -201,6 +201,7 @@
             <root>${basedir}/../../examples/java/src</root>
             <root>${basedir}/../../tests/cluster</root>
             <root>${basedir}/../../tests/ecosystem/clients/libsql-java</root>
+            <root>${basedir}/../../tests/performance/drivers</root>
           </compileSourceRoots>
           <excludes>
             <exclude>**/ColumnTypeTest.java</exclude>

@@ -3,7 +3,9 @@
 A section's results are a dictionary with its settings and a list of `cases`. Each case has a `title`, a number of
 `clients`, and `runs`, which maps a system's name to the load generator's report from each round.
 
-The documentation shows one run of the benchmark, whose `environment` and `sections` are stored in results.json.
+The documentation shows one run of the benchmark, whose `environment` and `sections` are stored in results.json. The
+section `drivers` can come from another run, so it has its own `environment`. Its cases have an `interface`, a `workload`
+and a `size`, and their runs are CPU times.
 """
 
 import dataclasses
@@ -27,6 +29,18 @@ LABELS = {
     "postgresql": "PostgreSQL",
     "serializable": "PostgreSQL, `SERIALIZABLE`",
     "rqlite": "rqlite",
+}
+INTERFACE_LABELS = {"python": "Python", "javascript": "JavaScript", "go": "Go", "java": "Java", "shell": "Shell"}
+# The name of each workload in the section `drivers`, and the unit of its size.
+INTERFACE_WORKLOADS = {
+    "point": ("Point query", "queries"),
+    "transaction": ("Transaction", "transactions"),
+    "insert": ("Bulk insert", "rows"),
+    "rows": ("Large result", "rows"),
+    "blobs": ("Write and read 64 KiB", "BLOBs"),
+    "import": ("`.import`", "rows"),
+    "export": ("`.export`", "rows"),
+    "migrate": ("`migrate`", "files"),
 }
 COLORS = ["#1f77b4", "#2ca02c", "#d95f02", "#888888", "#9467bd"]
 RAW_LABELS = {
@@ -231,8 +245,71 @@ def format_builds(cases):
     return format_table(["Workload", "Clients", "`cargo build --release`", "`scripts/release`", "Ratio"], rows)
 
 
+def median_cpu_ratio(runs, name):
+    """Returns Quorlite's CPU time divided by the CPU time of the system `name`."""
+    pairs = zip(runs["quorlite"], runs[name])
+    return statistics.median(sum(ours.values()) / sum(theirs.values()) for ours, theirs in pairs)
+
+
+def describe_workload(case):
+    label, unit = INTERFACE_WORKLOADS[case["workload"]]
+    return label, f"{case['size']:,} {unit}"
+
+
+def format_cpu_times(section):
+    def format_cell(runs, name):
+        times = f"{median(runs[name], 'client_ms'):,.0f} + {median(runs[name], 'servers_ms'):,.0f}"
+        return times if name == "quorlite" else f"{times} ({median_cpu_ratio(runs, name):.2f})"
+
+    cases = section["cases"]
+    systems = [name for name in (*LABELS, "sqlite3") if any(name in case["runs"] for case in cases)]
+    rows = [
+        [
+            INTERFACE_LABELS[case["interface"]],
+            *describe_workload(case),
+            *(format_cell(case["runs"], name) if name in case["runs"] else "–" for name in systems),
+        ]
+        for case in cases
+    ]
+    caption = (
+        f"Medians of {section['rounds']} runs, in milliseconds of CPU time for the client + the server. "
+        "In parentheses: Quorlite's total divided by that system's."
+    )
+    header = ["Interface", "Workload", "Size", *(LABELS.get(name, name) for name in systems)]
+    return f"{textwrap.fill(caption, 120)}\n\n{format_table(header, rows)}"
+
+
+def format_cpu_ratios(section):
+    """Returns the performance page's tables for the drivers and the shell."""
+    drivers, shell = {}, []
+    for case in section["cases"]:
+        if case["interface"] == "shell":
+            ratios = (f"{median_cpu_ratio(case['runs'], name):.1f}" for name in ("postgresql", "sqlite3"))
+            shell.append([*describe_workload(case), *ratios])
+        else:
+            ratio = f"{median_cpu_ratio(case['runs'], 'postgresql'):.1f}"
+            drivers.setdefault(describe_workload(case), {})[INTERFACE_LABELS[case["interface"]]] = ratio
+    languages = list(next(iter(drivers.values())))
+    environment = section["environment"]
+    caption = (
+        f"The ratios are medians of {section['rounds']} runs on {environment['CPU cores']} cores ({environment['CPU']}), "
+        f"for Quorlite {environment['Quorlite']} and PostgreSQL {environment['PostgreSQL']}, with "
+        f"{', '.join(section['peers'][:-1])}, and {section['peers'][-1]}."
+    )
+    driver_rows = [[*workload, *ratios.values()] for workload, ratios in drivers.items()]
+    return "\n\n".join(
+        [
+            format_table(["Workload", "Size", *languages], driver_rows),
+            format_table(["Shell command", "Size", "Compared with psql", "Compared with sqlite3"], shell),
+            textwrap.fill(caption, 120),
+        ]
+    )
+
+
 def format_section(name, section):
     """Returns a section's tables as Markdown."""
+    if name == "drivers":
+        return format_cpu_times(section)
     caption = f"Medians of {section['rounds']} runs of {section['seconds']:g} s"
     if delay_ms := section.get("delay_ms"):
         caption += f", with a delay of {delay_ms:g} ms in each direction ({2 * delay_ms:g} ms per round trip)"
@@ -397,6 +474,7 @@ def render_documents(results):
         "applications": format_by_system(applications, format_plain_rate, "Round trip"),
         "pgbench": format_pgbench(results),
         "throughput": format_by_system(select_page_cases(results, SERVER_WORKLOADS), format_rate_and_tail),
+        "drivers": format_cpu_ratios(results["sections"]["drivers"]),
         "rqlite": format_rqlite_ratios(),
         "summary": format_summary(results),
     }

@@ -34,8 +34,8 @@ def prepare_proxy():
 class System(contextlib.ExitStack):
     """Servers and their directory. As a context manager, stops the servers and removes the directory on exit.
 
-    A subclass implements `start(nodes)`, `address()`, `describe_database(variant)`, `execute(sql)`,
-    `query_integer(sql)` and `list_logs()`.
+    A subclass implements `start_servers(nodes)`, `start(nodes)`, which also creates the tables, `address()`,
+    `describe_database(variant)`, `execute(sql)`, `query_integer(sql)`, `list_logs()` and `list_pids()`.
     """
 
     protocol = "http"
@@ -146,6 +146,11 @@ class RaftCluster(System):
         self.binary = binary
 
     def start(self, nodes):
+        self.start_servers(nodes)
+        self.create_schema()
+        self.wait_idle()
+
+    def start_servers(self, nodes):
         env = self.prepare_flush_delay()
         self.cluster = Cluster(nodes, self.binary, env_for_node=lambda _: env, directory=self.directory)
         self.callback(self.cluster.kill_all)
@@ -163,8 +168,6 @@ class RaftCluster(System):
             for node, address in self.client_addresses.items():
                 node.flags = [*node.flags, "-http-adv-addr", address]
         self.cluster.start(timeout_s=60)
-        self.create_schema()
-        self.wait_idle()
 
     def address(self):
         return f"127.0.0.1:{self.cluster.leader().http_port}"
@@ -183,6 +186,9 @@ class RaftCluster(System):
 
     def list_logs(self):
         return [node.log for node in self.cluster.nodes]
+
+    def list_pids(self):
+        return [node.process.pid for node in self.cluster.nodes]
 
     def wait_idle(self):
         wait_for(lambda: len({node.applied() for node in self.cluster.nodes}) == 1, "the followers to catch up")
@@ -242,8 +248,16 @@ class Postgres(System):
     def __init__(self, installation, *args):
         super().__init__(*args)
         self.installation = installation
+        self.servers = []
 
     def start(self, nodes):
+        self.start_servers(nodes)
+        if self.has_application:
+            self.client_address = self.delayed(self.address())
+        self.create_schema(generated_key="BIGSERIAL", padded_key="lpad(k::text, 40, '0')")
+        self.execute("VACUUM ANALYZE bench_read, account")
+
+    def start_servers(self, nodes):
         self.installation.take_ownership(self.directory)
         self.env = {**os.environ, **self.prepare_flush_delay()}
         self.port, standby_port = free_ports(2)
@@ -256,10 +270,6 @@ class Postgres(System):
             wait_for(
                 lambda: self.execute("SELECT sync_state FROM pg_stat_replication") == "sync", "the synchronous standby"
             )
-        if self.has_application:
-            self.client_address = self.delayed(self.address())
-        self.create_schema(generated_key="BIGSERIAL", padded_key="lpad(k::text, 40, '0')")
-        self.execute("VACUUM ANALYZE bench_read, account")
 
     def start_server(self, name, port, *settings):
         data, log = self.directory / name, self.directory / f"{name}.log"
@@ -287,6 +297,7 @@ class Postgres(System):
                     **self.installation.owner,
                 )
             )
+        self.servers.append(server)
         # An immediate shutdown, which also stops the server's child processes.
         self.callback(server.send_signal, signal.SIGQUIT)
 
@@ -313,6 +324,9 @@ class Postgres(System):
 
     def list_logs(self):
         return list(self.directory.glob("*.log"))
+
+    def list_pids(self):
+        return [server.pid for server in self.servers]
 
 
 class SerializablePostgres(Postgres):

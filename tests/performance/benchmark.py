@@ -1,6 +1,6 @@
 """Compares Quorlite with PostgreSQL, and prints the results as Markdown.
 
-Sections (all by default, which takes about 35 minutes):
+Sections (all by default, which takes about 40 minutes):
 
   pages         a Django page of ten queries, with network delay for the nodes and the client
   orm           Django transactions of two inserts and two updates from eight delayed clients, by mode and kind of key
@@ -12,13 +12,15 @@ Sections (all by default, which takes about 35 minutes):
   flush         durable writes on three nodes, with 1 ms added to each flush
   reads         point reads, alone and during a write load
   transactions  transfers over libSQL's protocol, with BEGIN IMMEDIATE and BEGIN CONCURRENT, and as one request
+  drivers       the CPU time of the four drivers and the shell, beside PostgreSQL's drivers, psql and sqlite3
   optimized     the server from scripts/release compared with --bin; runs only with --optimized
 
 The systems' runs alternate, and the results are medians. Fails if a request fails, an acknowledged row is missing, or
 transfers change the total balance. Use release builds on an idle machine. docs/internals/benchmarks.md describes the
 method.
 
---write runs only the cases that the documentation shows, which takes about 25 minutes, and replaces all of its results.
+--write runs only the cases that the documentation shows, which takes about 30 minutes, and replaces all of its results.
+`--write drivers` replaces only the results of that section, which takes about 5 minutes.
 """
 
 import argparse
@@ -39,7 +41,8 @@ import sys
 import tempfile
 import time
 
-from harness.benchmark_report import SLOW_FLUSH_WRITES, format_section, is_published, publish
+from harness.benchmark_drivers import INTERFACES, Build, DriverBenchmark
+from harness.benchmark_report import RESULTS, SLOW_FLUSH_WRITES, format_section, is_published, publish
 from harness.benchmark_systems import Postgres, PostgresInstallation, RaftCluster, RqliteCluster, SerializablePostgres
 from harness.cluster import ROOT, check, output, run_program
 
@@ -133,6 +136,7 @@ SECTIONS = {
         Case(3, [("`BEGIN CONCURRENT`, five requests", "five-request-concurrent-transfer", 8)], TRANSACTION_SYSTEMS),
         Case(3, [("One atomic request", "atomic-transfer", 8)]),
     ],
+    "drivers": [],
     "optimized": [
         Case(3, [group], BUILDS)
         for group in (
@@ -224,6 +228,15 @@ def measure_section(name, args, starters, directory):
     return {**section, "delay_ms": delay_ms, "cases": rows}
 
 
+def measure_drivers(args, installation, directory):
+    builds = {"quorlite": Build(args.bin, ROOT / "clients")}
+    if args.baseline or args.baseline_clients:
+        builds["baseline"] = Build(args.baseline or args.bin, args.baseline_clients or ROOT / "clients")
+    return DriverBenchmark(builds, installation, directory, args.rounds, args.scale).measure(
+        args.interface or INTERFACES
+    )
+
+
 def read_version(binary):
     printed = subprocess.run([binary, "-version"], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True).stdout
     check(len(printed.split()) > 1, f"could not read the version of {binary} from {printed!r}")
@@ -253,6 +266,7 @@ def parse_arguments():
     )
     option("--loadgen", help="the load generator (default: in the same directory as --bin)")
     option("--baseline", help="also measure another build of quorlited, e.g. of an earlier commit")
+    option("--baseline-clients", help="in the drivers section, also measure another copy of the directory clients")
     option(
         "--optimized", help="the quorlited that scripts/release built from the same commit, for the optimized section"
     )
@@ -265,6 +279,12 @@ def parse_arguments():
     parser.add_argument("--without", action="append", default=[], choices=["postgresql"], help="omit this system")
     parser.add_argument("--rounds", type=int, default=3, help="number of runs of each system in each case (default: 3)")
     parser.add_argument("--seconds", type=float, default=3, help="duration of a run, excluding its warmup (default: 3)")
+    parser.add_argument(
+        "--interface", action="append", choices=INTERFACES, help="in the drivers section, measure only this interface"
+    )
+    parser.add_argument(
+        "--scale", type=float, default=1, help="multiplies the sizes in the drivers section (default: 1)"
+    )
     parser.add_argument(
         "--delay-ms",
         type=float,
@@ -281,19 +301,28 @@ def parse_arguments():
     if "optimized" in args.sections and not args.optimized:
         parser.error("the optimized section requires --optimized; run scripts/release and pass target/pgo/quorlited")
     if args.write:
-        if args.sections or args.without or args.baseline or args.optimized or args.rqlited:
-            parser.error("--write cannot be combined with --without, --baseline, --optimized, --rqlited or a section")
-        args.sections = [name for name in SECTIONS if list_published_cases(name)]
+        for name in ("without", "interface", "baseline", "baseline_clients", "optimized", "rqlited"):
+            if getattr(args, name):
+                parser.error(f"--write cannot be combined with --{name.replace('_', '-')}")
+        if args.sections not in ([], ["drivers"]):
+            parser.error("--write cannot be combined with a section other than drivers")
+        args.sections = args.sections or [*(name for name in SECTIONS if list_published_cases(name)), "drivers"]
     args.sections = args.sections or [name for name in SECTIONS if name != "optimized" or args.optimized]
-    if min(args.rounds, args.seconds, args.delay_ms) <= 0:
-        parser.error("--rounds, --seconds and --delay-ms must be positive")
+    if min(args.rounds, args.seconds, args.scale, args.delay_ms) <= 0:
+        parser.error("--rounds, --seconds, --scale and --delay-ms must be positive")
     if args.delay_ms <= SHORT_DELAY_MS and set(args.sections) & set(APPLICATION_SECTIONS):
         parser.error(f"the sections pages, orm and pgbench require a --delay-ms above {SHORT_DELAY_MS}")
-    if set(args.sections) & set(APPLICATION_SECTIONS) and not importlib.util.find_spec("django"):
+    if set(args.sections) & {*APPLICATION_SECTIONS, "drivers"} and not importlib.util.find_spec("psycopg"):
         parser.error(
-            "the sections pages, orm and pgbench require Django; run scripts/install-test-env --group benchmark"
+            "the sections pages, orm, pgbench and drivers require Django and psycopg; "
+            "run scripts/install-test-env --group benchmark"
         )
-    args.loadgen = args.loadgen or args.bin.with_name("loadgen")
+    if "drivers" in args.sections and "shell" in (args.interface or INTERFACES):
+        for server in filter(None, (args.bin, args.baseline)):
+            if not server.with_name("quorlite").is_file():
+                parser.error(f"could not find the shell beside {server}; run cargo build --release -p quorlite")
+    if args.sections != ["drivers"]:
+        args.loadgen = args.loadgen or args.bin.with_name("loadgen")
     for name in ("bin", "loadgen", "baseline", "optimized", "rqlited"):
         if (program := getattr(args, name)) and not (program.is_file() and os.access(program, os.X_OK)):
             hint = "run cargo build --release -p quorlited -p loadgen, or " if name in ("bin", "loadgen") else ""
@@ -318,6 +347,7 @@ def main():
         starters = {name: functools.partial(RaftCluster, binary) for name, binary in binaries.items() if binary}
         if args.rqlited:
             starters["rqlite"] = functools.partial(RqliteCluster, args.rqlited)
+        installation = None
         if "postgresql" not in args.without:
             installation = PostgresInstallation(args.postgres_dir, directory)
             environment["PostgreSQL"] = installation.version
@@ -326,10 +356,16 @@ def main():
         sections = {}
         for name in args.sections:
             began = time.monotonic()
-            section = measure_section(name, args, starters, directory)
+            if name == "drivers":
+                section = {**measure_drivers(args, installation, directory), "environment": environment}
+            else:
+                section = measure_section(name, args, starters, directory)
             print(f"## {name} ({time.monotonic() - began:.0f} s)\n\n{format_section(name, section)}\n", flush=True)
             sections[name] = section
-    if args.write:
+    if args.write and args.sections == ["drivers"]:
+        recorded = json.loads(RESULTS.read_text())
+        publish({**recorded, "sections": {**recorded["sections"], **sections}})
+    elif args.write:
         publish({"environment": environment, "sections": sections})
 
 
