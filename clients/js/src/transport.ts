@@ -1,7 +1,7 @@
 // Sends one HTTP request, and reads the whole response. A redirect is not followed, because it can lead anywhere.
 //
 // In Node.js, most of the cost of a short query would be the streams and objects of `fetch`. Requests therefore go
-// directly to the dispatcher that `fetch` uses, with the same connection pool, proxy, timeouts and errors. If the
+// directly to the dispatcher that `fetch` uses, with the same proxy, certificates, timeouts and errors. If the
 // application or a framework has replaced `fetch`, it must see the requests: Next.js would otherwise prerender a page
 // with the data of its build.
 
@@ -69,7 +69,9 @@ export async function sendRequest(send: Fetch, url: string, request: HttpRequest
 }
 
 function dispatchRequest(dispatcher: Dispatcher, url: string, request: HttpRequest): Promise<HttpResponse> {
-  const { method, headers, body, signal } = request
+  const { method, body, signal } = request
+  // Some firewalls reject a request without a user agent.
+  const headers = { 'user-agent': 'node', ...request.headers }
   const { origin } = new URL(url)
   let head = { status: 0, headers: {} }
   const chunks: Uint8Array[] = []
@@ -81,8 +83,8 @@ function dispatchRequest(dispatcher: Dispatcher, url: string, request: HttpReque
       active?.abort(signal.reason)
     })
     dispatcher.dispatch(
-      // Some firewalls reject a request without a user agent.
-      { origin, path: url.slice(origin.length), method, headers: { 'user-agent': 'node', ...headers }, body },
+      // With HTTP/2, undici can repeat a request on its own, without changing its mark.
+      { origin, path: url.slice(origin.length), method, headers, body, allowH2: false },
       {
         onRequestStart(controller) {
           active = controller
@@ -90,7 +92,8 @@ function dispatchRequest(dispatcher: Dispatcher, url: string, request: HttpReque
           if (signal.aborted) controller.abort(signal.reason)
         },
         onResponseStart(_, status, headers) {
-          head = { status, headers }
+          // An application's dispatcher may still use HTTP/2, whose headers have a symbol that `Response` rejects.
+          head = { status, headers: Object.fromEntries(Object.entries(headers)) }
         },
         onResponseData: (_, chunk) => chunks.push(chunk),
         onResponseEnd: () => resolve({ ...head, body: Buffer.concat(chunks).toString() }),

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
+import { createServer as createHttp2Server } from 'node:http2'
 import { test } from 'node:test'
 import { cluster } from 'quorlite'
 
@@ -78,4 +79,25 @@ test('requests bypass only the built-in fetch', async (t) => {
   assert.equal(await send(), 'false')
   t.mock.method(globalThis, 'fetch')
   assert.equal(await send(), 'true')
+})
+
+test("the application's dispatcher is used, even if it selects HTTP/2", async (t) => {
+  const server = createHttp2Server((request, response) => {
+    response.setHeader('X-Quorlite-Next', 'done')
+    response.end(request.httpVersion)
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const { url, fetch } = cluster([`http://127.0.0.1:${server.address().port}`])
+  // This loads undici, which creates the global dispatcher.
+  const request = new Request(`${url}v2/pipeline`, { method: 'POST', body: '{}' })
+  const key = Symbol.for('undici.globalDispatcher.2')
+  const original = globalThis[key]
+  const agent = new original.constructor({ useH2c: true })
+  globalThis[key] = { dispatch: (options, handler) => agent.dispatch({ ...options, allowH2: true }, handler) }
+  t.after(async () => {
+    globalThis[key] = original
+    await agent.destroy()
+    server.close()
+  })
+  assert.equal(await (await fetch(request)).text(), '2.0')
 })
