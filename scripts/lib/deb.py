@@ -30,8 +30,7 @@ Architecture: {release.architecture.debian}
 Maintainer: The Quorlite authors <quorlite@localhost>
 Installed-Size: {size // 1024}
 Depends: adduser, libc6 (>= {find_required_glibc(*(root / "usr/bin").iterdir())}), libgcc-s1 | libgcc1
-Recommends: tzdata
-Recommends: ca-certificates
+Recommends: ca-certificates, tzdata
 Section: database
 Priority: optional
 Quorlite-Cluster-Version: {read_cluster_version()}
