@@ -89,7 +89,7 @@ fn describe_unknown_objects(catalog: &Catalog, histories: &[History], selected: 
             return Some(format!("objects without a timeline record ({})", history.id));
         }
     }
-    let selected = selected.filter(|history| history.is_head())?;
+    let selected = selected?;
     for history in histories {
         if history.is_head() && may_continue_after_lost_record(catalog, history, selected) {
             return Some(format!(
@@ -120,9 +120,9 @@ fn may_continue_after_lost_record(catalog: &Catalog, later: &History, earlier: &
     let Some(child) = catalog.tree.timeline(child.timeline) else {
         return false;
     };
-    child.continues_log()
-        && child.history == catalog.inherited_history_id(earlier.end.timeline)
-        && earlier.end.index <= parent.index
+    // A restore retires the history that it continues, and can start a log with lower indexes.
+    let may_precede = !earlier.is_head() || (child.continues_log() && earlier.end.index <= parent.index);
+    may_precede && child.history == catalog.inherited_history_id(earlier.end.timeline)
 }
 
 fn select_by_backup(catalog: &Catalog, histories: &[History], backup: &Backup) -> Result<History, Rejection> {

@@ -472,3 +472,28 @@ fn lost_record_in_the_middle_does_not_shorten_a_named_history() {
         assert!(message.contains("has lost a timeline record"), "{message}");
     }
 }
+
+#[test]
+fn lost_record_of_a_restore_does_not_select_the_history_that_it_has_retired() {
+    let mut world = World::new(1);
+    write_and_archive(&mut world, 0);
+    world.clone_cluster(0);
+    write_and_archive(&mut world, 1);
+    world.elect(0);
+    write_and_archive(&mut world, 0);
+    let retired = world.clusters[0].timeline();
+    let selector = Selector::Named(AnyId(retired.0));
+    let restored = plan(&world.catalog(), selector, &Target::Newest).unwrap();
+    world.retire(&restored.history);
+    world.install(0, &restored, false);
+    let record = format!("/timelines/{}", world.clusters[0].timeline());
+    world.elect(0);
+    world.write(0);
+    world.back_up(0, BackupKind::Scheduled, usize::MAX);
+    let intact = plan(&world.catalog(), selector, &Target::Newest).unwrap();
+    assert_eq!(world.replay(&intact), world.clusters[0].last().content);
+
+    world.objects.retain(|path, _| !path.contains(&record));
+    let message = plan(&world.catalog(), selector, &Target::Newest).unwrap_err();
+    assert!(message.contains("has lost a timeline record"), "{message}");
+}
