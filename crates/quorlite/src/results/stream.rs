@@ -50,7 +50,7 @@ impl<'r> JsonStream<'r> {
             let mut values = serde_json::Deserializer::from_slice(text).into_iter();
             // A number at the end of the buffer may have more digits.
             let parsed = values.next()?.map(|value| (value, values.byte_offset()));
-            Some(parsed).filter(|_| values.byte_offset() < text.len())
+            (values.byte_offset() < text.len()).then_some(parsed)
         })?;
         Ok(())
     }

@@ -178,10 +178,12 @@ impl<'s> Translator<'s> {
             let inserted = Row::from_feed(table, insert.and_then(|insert| insert.after.as_ref()))?;
             let is_replaced = inserted.is_some_and(|inserted| inserted.key == row.key);
             if !is_replaced && !self.selection.keeps_deleted_rows {
-                return match trusts_keys {
-                    true => push(Action::Delete, &row, &[]),
-                    false => push(Action::DeleteExact, &row, &[]),
+                let action = if trusts_keys {
+                    Action::Delete
+                } else {
+                    Action::DeleteExact
                 };
+                return push(action, &row, &[]);
             } else if !is_replaced && !is_current {
                 push(Action::for_copy(self.selection), &row, &[])?;
             }

@@ -110,9 +110,12 @@ impl<'r> Row<'r> {
 
     /// Returns the key in a form that is the same for `'a'` and `'A'` if the source does not distinguish them.
     pub fn fold_key(&self, table: &Table) -> Vec<String> {
-        let fold = |(column, value): (&String, &Operand)| match table.nocase_key.contains(column) {
-            true => value.as_str().to_ascii_lowercase(),
-            false => value.as_str().to_owned(),
+        let fold = |(column, value): (&String, &Operand)| {
+            if table.nocase_key.contains(column) {
+                value.as_str().to_ascii_lowercase()
+            } else {
+                value.as_str().to_owned()
+            }
         };
         table.key.iter().zip(&self.key).map(fold).collect()
     }
