@@ -128,6 +128,27 @@ def start_proxy(machine):
     return restarted
 
 
+def check_device_units(machine):
+    """Runs a SQL job, and syncs its table to a second node."""
+    job = "CREATE TABLE IF NOT EXISTS summary(id INTEGER PRIMARY KEY); INSERT OR IGNORE INTO summary VALUES(7);"
+    (machine.root / "etc/quorlite/summarize.sql").write_text(job)
+    machine.run(
+        "systemd-analyze verify quorlite-sync.service quorlite-job@summarize.service quorlite-job@summarize.timer"
+    )
+    machine.run("systemctl start quorlite-job@summarize.timer quorlite-job@summarize.service")
+    assert "quorlite-job@summarize.service" in machine.run("systemctl list-timers")
+
+    machine.run("systemd-run --unit central quorlited -http-addr localhost:4011 -raft-addr localhost:4012 /opt/central")
+    arguments = "http://localhost:4001 http://localhost:4011 --tables summary --source-name device"
+    machine.run(f"""echo 'QUORLITE_SYNC_ARGUMENTS="{arguments}"' >>/etc/quorlite-sync/sync.conf""")
+    machine.run("systemctl start quorlite-sync")
+    query = "quorlite --port 4011 -e 'SELECT id * 11 FROM summary'"
+    wait_for(lambda: "77" in machine.try_run(query), "the row in the central node", START_TIMEOUT_S)
+    machine.run("systemctl stop quorlite-sync quorlite-job@summarize.timer central")
+    assert machine.run("systemctl show --property Result quorlite-sync") == "Result=success"
+    machine.run("rm -r /opt/central /etc/quorlite/summarize.sql")
+
+
 def next_version(package, directory):
     """Repackages the .deb with a higher version number, to test upgrades."""
     output("dpkg-deb", "--raw-extract", package, directory / "next")
@@ -168,6 +189,7 @@ def test_service(packages, tmp_path):
         show_cmdline = "tr '\\0' ' ' </proc/$(systemctl show --property MainPID --value quorlited)/cmdline"
         assert "-node-id=one -fk" in machine.run(show_cmdline), "the flags in quorlited.conf were ignored"
 
+        check_device_units(machine)
         proxy_pid = start_proxy(machine)
         before = machine.run("systemctl show --property MainPID quorlited")
         assert "quorlited.service was not restarted" in machine.install(next_version(package, tmp_path))
