@@ -353,19 +353,26 @@ export const query = {
     const page = await openQuery(world);
     const row =
       "i, 'QL' || i, i * 7 % 384, i * 31 % 20000, 'waiting', 40 + i % 9400, '2026-07-31 09:36', NULL, 'second reminder sent'";
-    await write(
-      page,
-      `WITH RECURSIVE k(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM k WHERE i < 100500) SELECT ${row} FROM k`,
-    );
-    await run(page);
+    const select = async (count) => {
+      await write(
+        page,
+        `WITH RECURSIVE k(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM k WHERE i < ${count}) SELECT ${row} FROM k`,
+      );
+      await run(page);
+    };
+    await select(2000);
+    await page.getByText("2,000 rows in").waitFor();
+    const small = await scroll(page);
+    await select(100_500);
     await page.getByText("Result truncated. Use Download to get all rows.").waitFor();
     await page.getByText("First 100,000 rows in").waitFor();
-    const costs = await scroll(page);
-    const slowest = Math.max(...costs);
-    console.log(
-      `     scroll step: mean ${(costs.reduce((sum, cost) => sum + cost) / costs.length).toFixed(1)} ms, max ${slowest.toFixed(1)} ms`,
-    );
-    assert.ok(slowest < 50, `a step took ${slowest} ms`);
+    const large = await scroll(page);
+    const total = (costs) => costs.reduce((sum, cost) => sum + cost);
+    const describe = (costs) =>
+      `mean ${(total(costs) / costs.length).toFixed(1)} ms, max ${Math.max(...costs).toFixed(1)} ms`;
+    console.log(`     scroll step: ${describe(large)}; with 2,000 rows: ${describe(small)}`);
+    // The time of a step depends on the machine, but must not depend on the number of rows.
+    assert.ok(total(large) < 1.5 * total(small), "scrolling costs more with more rows");
     const rows = await page.locator(".grid-row").count();
     assert.ok(rows > 10 && rows < 80, `${rows} rows are in the DOM`);
     await page.locator(".grid").focus();
