@@ -88,6 +88,8 @@ fn outcome_from_response(world: &World, id: WriteId, result: HttpOutcome, trust:
         }
         // The server could not determine the outcome, because it is shutting down or had no leader for a long time.
         (200, Some(envelope)) if envelope.code.as_deref() == Some("outcome_unknown") => Outcome::Unknown,
+        // A resend of the batch has found its key, but no longer its results.
+        (200, Some(envelope)) if envelope.code.as_deref() == Some("reply_not_kept") => Outcome::Unknown,
         // By coincidence, two processes were killed while they were executing this write. The cluster then assumes that
         // the write caused the crashes, and rejects it.
         (200, Some(envelope))

@@ -265,6 +265,10 @@ impl World {
             {
                 // The read replica was verified after an override, and before the entry that would have blocked it.
                 self.counts.add("overridden results found by a verification");
+            } else if health.checksums.mismatch_count > 0 && reason.contains("found an intact database") {
+                // A write can replace the corrupt page before the peers report the verification that has found it.
+                // `check_checksums` requires an injected cause for that page.
+                self.counts.add("quarantines after a corrupt page");
             } else if !machine.is_suspect() && !self.is_all_corrupt.load(Ordering::Relaxed) {
                 self.fail(format!(
                     "{process} is in quarantine without an injected cause: {reason}"
