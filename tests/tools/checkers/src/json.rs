@@ -63,10 +63,11 @@ impl Envelope {
         })
     }
 
-    /// Returns the first statement error, if any.
+    /// Returns the first statement error, if any. A result that repeats the error of the whole request does not count.
     pub fn statement_error(&self) -> Option<String> {
         let errors = self.results.iter().filter_map(|result| result.get("error"));
-        errors.map(|error| error.as_str().unwrap_or("?").to_owned()).next()
+        let mut messages = errors.map(|error| error.as_str().unwrap_or("?").to_owned());
+        messages.find(|message| self.error.as_ref() != Some(message))
     }
 
     /// Returns the rows of each result.

@@ -42,3 +42,9 @@ fn parses_lists_and_log_rows() {
     let id = WriteId { client: 1, sequence: 2 };
     assert_eq!(parse_log_row(&row), (id, Effect::Transfer { from: 3, to: 4 }));
 }
+
+#[test]
+fn repeated_request_error_is_not_a_statement_error() {
+    let envelope = Envelope::parse(br#"{"results":[{"error":"timeout"}],"error":"timeout"}"#).unwrap();
+    assert_eq!(envelope.statement_error(), None);
+}
