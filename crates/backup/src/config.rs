@@ -148,6 +148,9 @@ impl AutoBackup {
         if destination.keys.is_empty() {
             destination.key_mistake = find_key_mistake(fields, source.text);
         }
+        if destination.key_mistake.is_none() {
+            destination.key_mistake = find_server_key_mistake(fields, source.text);
+        }
         server_encryption::check(&fields.string("type")?, &fields.object("sub")?.unwrap_or_default())?;
         let unknown_fields = fields.list_unknown_fields().into_iter().map(|field| field.path);
         Ok(Self {
@@ -281,13 +284,27 @@ fn find_key_mistake(fields: &ConfigObject, text: &str) -> Option<String> {
         }
     }
     // Only a literal empty string turns encryption off. It stays empty if every variable has a value.
-    let filled = config_file::expand_variables_with(text, |name| {
-        let value = std::env::var(name).ok().filter(|value| !value.trim().is_empty());
-        value.unwrap_or_else(|| "0".to_owned())
-    });
-    let key_file = ConfigObject::parse(&filled).and_then(|filled| filled.string("key_file"));
+    let key_file = parse_with_filled_variables(text).and_then(|filled| filled.string("key_file"));
     let is_off = !fields.has_field("key_file") || key_file.is_ok_and(|name| name.is_empty());
     (!is_off).then(|| "the environment variable in `key_file` is unset or empty".to_owned())
+}
+
+/// Returns the sign that an environment variable has turned off the provider's encryption, or has removed its key.
+fn find_server_key_mistake(fields: &ConfigObject, text: &str) -> Option<String> {
+    let sub = fields.object("sub").ok()??;
+    let filled = parse_with_filled_variables(text).ok()?.object("sub").ok()??;
+    let is_empty = |sub: &ConfigObject, name| sub.string(name).is_ok_and(|value| value.is_empty());
+    let mut names = server_encryption::FIELDS.into_iter();
+    let name = names.find(|name| !is_empty(&filled, name) && is_empty(&sub, name))?;
+    Some(format!("the environment variable in `sub.{name}` is unset or empty"))
+}
+
+/// Parses the file `text` as if every environment variable had a value.
+fn parse_with_filled_variables(text: &str) -> ConfigResult<ConfigObject> {
+    ConfigObject::parse(&config_file::expand_variables_with(text, |name| {
+        let value = std::env::var(name).ok().filter(|value| !value.trim().is_empty());
+        value.unwrap_or_else(|| "0".to_owned())
+    }))
 }
 
 /// A configuration file, with its text before the variables are replaced.

@@ -215,3 +215,24 @@ async fn nothing_is_stored_if_a_mistake_has_turned_off_encryption() {
         );
     }
 }
+
+#[test]
+fn unset_variable_in_the_providers_encryption_stops_uploads() {
+    let check = |settings: &str| {
+        let sub = S3_SUB_FIELD.replace(r#""region""#, &format!(r#"{settings}, "region""#));
+        let text = format!(r#"{{"type": "s3", "interval": "1h", {sub}}}"#);
+        let fields = ConfigObject::parse(&common::config_file::expand(&text)).unwrap();
+        let path = Path::new("config.json");
+        let config = AutoBackup::from_fields(&fields, ConfigSource { path, text: &text }).unwrap();
+        config.repository.destination.check_key()
+    };
+    check(r#""server_side_encryption": """#).unwrap();
+    check(r#""server_side_encryption": "aws:kms""#).unwrap();
+    for settings in [
+        r#""server_side_encryption": "$QUORLITE_TEST_UNSET""#,
+        r#""server_side_encryption": "aws:kms", "sse_kms_key_id": "$QUORLITE_TEST_UNSET""#,
+    ] {
+        let error = check(settings).unwrap_err().to_string();
+        assert!(error.contains("is unset or empty"), "{error}");
+    }
+}

@@ -11,6 +11,9 @@ pub(super) const S3_KEY_FIELD: &str = "sse_kms_key_id";
 
 pub(super) const GOOGLE_KEY_FIELD: &str = "kms_key_name";
 
+/// The fields of all providers.
+pub(crate) const FIELDS: [&str; 3] = [S3_ALGORITHM_FIELD, S3_KEY_FIELD, GOOGLE_KEY_FIELD];
+
 /// Fails if the `sub` object of an `-auto-backup` file whose `type` is `kind` has settings that cannot be applied.
 pub(crate) fn check(kind: &str, sub: &ConfigObject) -> ConfigResult<()> {
     match kind {
