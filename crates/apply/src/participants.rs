@@ -97,7 +97,7 @@ impl Participants {
             State::Idle | State::Stopped => return Ok(()),
             State::Uncommitted | State::Undoing => {
                 // A failed attempt may have replaced the connection, which loses the count of its frames.
-                let may_have_written_frames = self.state == State::Undoing || writer.is_large_transaction();
+                let may_have_written_frames = self.state == State::Undoing || writer.has_written_frames();
                 self.state = State::Undoing;
                 self.changes.rollback();
                 keys.on_rollback(writer.committed().applied.map_or(0, |at| at.index));

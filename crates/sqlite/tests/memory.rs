@@ -143,7 +143,7 @@ fn a_write_keeps_modified_pages_in_proportion_to_its_limit_and_in_addition_to_it
         let outcome = transaction.run(&write, SavepointPolicy::Always, RetryState::default());
         assert!(matches!(outcome, Ok(AttemptOutcome::Done(result)) if result.reply.error.is_none()));
         drop(scope);
-        assert_eq!(writer.is_large_transaction(), spills, "{memory_bytes_max:?}");
+        assert_eq!(writer.has_written_frames(), spills, "{memory_bytes_max:?}");
         writer.rollback().unwrap();
     }
 }

@@ -78,6 +78,26 @@ async fn write_that_fills_the_disk_fails_and_frees_the_space() {
 }
 
 #[tokio::test]
+async fn commit_that_fills_the_disk_frees_the_space() {
+    let (temp_dir, server) = start_on_small_volume(&[]).await;
+    let volume = format!("/proc/{}/root{}", server.process_id(), temp_dir.path().display());
+    server.post_text("/db/execute", r#"["CREATE TABLE b(x)"]"#).await;
+    std::fs::write(format!("{volume}/ballast"), vec![0; 124 << 20]).unwrap();
+    // These pages stay in the page cache until the commit.
+    let write = r#"["INSERT INTO b VALUES(zeroblob(20000000)), (zeroblob(20000000))"]"#;
+    let rejected = server.post("/db/execute", write).await.body;
+    assert!(rejected.contains("SQLITE_FULL"), "{rejected}");
+    let accepted = server
+        .post("/db/execute", r#"["INSERT INTO b VALUES(zeroblob(10000))"]"#)
+        .await
+        .body;
+    assert!(accepted.contains(r#""rows_affected":1"#), "{accepted}");
+    let wal = std::fs::metadata(format!("{volume}/data/db/1/db.sqlite-wal")).unwrap();
+    assert!(wal.len() < 1 << 20, "{} bytes", wal.len());
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn log_gives_up_its_space_on_request_and_when_the_disk_is_full() {
     let temp_dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let disk = temp_dir.path().display();

@@ -240,15 +240,15 @@ pub(crate) fn page_cache_bytes(connection: &Connection) -> usize {
     read_counter(connection, ffi::SQLITE_DBSTATUS_CACHE_USED, 0)
 }
 
-/// Returns whether the page cache has spilled since the last call to [`reset_spill_count`], i.e. whether SQLite has
-/// written dirty pages to the WAL before their transaction committed.
-pub(crate) fn has_spilled(connection: &Connection) -> bool {
-    read_counter(connection, ffi::SQLITE_DBSTATUS_CACHE_SPILL, 0) > 0
+/// Returns whether SQLite has tried to write pages to the WAL since the last call to [`reset_write_count`], for a commit
+/// or because the page cache was full.
+pub(crate) fn has_written_pages(connection: &Connection) -> bool {
+    read_counter(connection, ffi::SQLITE_DBSTATUS_CACHE_WRITE, 0) > 0
 }
 
-/// Resets the counter of page cache spills that [`has_spilled`] checks.
-pub(crate) fn reset_spill_count(connection: &Connection) {
-    read_counter(connection, ffi::SQLITE_DBSTATUS_CACHE_SPILL, 1);
+/// Resets the counter that [`has_written_pages`] checks.
+pub(crate) fn reset_write_count(connection: &Connection) {
+    read_counter(connection, ffi::SQLITE_DBSTATUS_CACHE_WRITE, 1);
 }
 
 /// Returns the number of pages that the connection has read from its files. A page that was evicted from the page cache

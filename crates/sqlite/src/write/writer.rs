@@ -340,9 +340,9 @@ impl DatabaseWriter {
         self.context.has_seen_corruption.swap(false, Relaxed)
     }
 
-    /// Returns whether the last transaction has outgrown the page cache and written pages to the WAL.
-    pub fn is_large_transaction(&self) -> bool {
-        connection::has_spilled(self.cached_connection.connection())
+    /// Returns whether the last transaction has written pages to the WAL, which remain there if it does not commit.
+    pub fn has_written_frames(&self) -> bool {
+        connection::has_written_pages(self.cached_connection.connection())
     }
 
     /// Returns the size of the database, including the changes of the current transaction, in bytes.
@@ -366,7 +366,7 @@ impl DatabaseWriter {
         disk::begin_transaction();
         self.reopen_if_needed()?;
         self.wal.head().observe_checkpoints();
-        connection::reset_spill_count(self.cached_connection.connection());
+        connection::reset_write_count(self.cached_connection.connection());
         let engine = self.engine();
         close_temp_database(engine)?;
         if self.context.history.has_rolled_back_fts3() {

@@ -55,7 +55,7 @@ fn rollback_after_an_interrupt_keeps_pending_commits() {
         let head_users = Arc::strong_count(db.writer.wal().head());
 
         let mut transaction = WriteTransaction::begin(&mut db.writer).unwrap();
-        while !transaction.writer().is_large_transaction() {
+        while !transaction.writer().has_written_frames() {
             run(&mut transaction, &[LARGE_WRITE]).unwrap();
         }
         // Both statements are in one atomic request, because a savepoint between them would close any BLOB handle.
