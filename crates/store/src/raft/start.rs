@@ -242,7 +242,7 @@ pub(super) fn make_openraft_config() -> openraft::Config {
         snapshot_policy: SnapshotPolicy::Never,
         // Disables openraft's automatic purges, because `node::tasks::maintenance` requests all purges. The automatic
         // policy ignores a pending purge request, and then fails an assertion if that request extends further than the
-        // automatic purge (simulator seed 49, at the commit that added this line).
+        // automatic purge.
         max_in_snapshot_log_to_keep: u64::MAX,
         // A read replica that has started from an old copy catches up. A voter that has lost entries stops before it
         // responds; see `log::check`.
