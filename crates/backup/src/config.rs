@@ -53,6 +53,9 @@ const BACKUP_ONLY_FIELDS: [&str; 6] = [
 /// Fields that an `-auto-backup` file has if it also serves as the `-auto-restore` file.
 const RESTORE_ONLY_FIELDS: [&str; 3] = ["continue_on_failure", "history", "retire_existing"];
 
+/// The fields of `sub` without which S3, Azure and Google Cloud Storage use the machine's credentials.
+const CREDENTIAL_FIELDS: [&str; 3] = ["access_key_id", "access_key", "credentials_path"];
+
 /// The parsed `-auto-backup` configuration.
 #[derive(Clone, Debug)]
 pub struct AutoBackup {
@@ -67,7 +70,7 @@ pub struct AutoBackup {
     pub(crate) archive_delay: Option<Duration>,
     pub(crate) repository: Arc<Repository>,
     pub(crate) limits: SchedulerLimits,
-    /// The paths of the unknown fields. The operator may rely on one of them, e.g. for encryption.
+    /// Describes each field that has no effect. The operator may rely on it, e.g. for encryption.
     pub(crate) ignored_fields: Vec<String>,
 }
 
@@ -145,16 +148,13 @@ impl AutoBackup {
         }
         let is_compressed = !fields.flag("no_compress")?;
         let is_timestamped = fields.flag("timestamp")?;
-        if destination.keys.is_empty() {
+        server_encryption::check(&fields.string("type")?, &fields.object("sub")?.unwrap_or_default())?;
+        destination.key_mistake = find_server_key_mistake(fields, source.text);
+        if destination.keys.is_empty() && destination.key_mistake.is_none() {
             destination.key_mistake = find_key_mistake(fields, source.text);
         }
-        if destination.key_mistake.is_none() {
-            destination.key_mistake = find_server_key_mistake(fields, source.text);
-        }
-        server_encryption::check(&fields.string("type")?, &fields.object("sub")?.unwrap_or_default())?;
-        let unknown_fields = fields.list_unknown_fields().into_iter().map(|field| field.path);
         Ok(Self {
-            ignored_fields: Vec::from_iter(unknown_fields.filter(|path| !RESTORE_ONLY_FIELDS.contains(&path.as_str()))),
+            ignored_fields: describe_ignored_fields(fields, source.text),
             interval,
             is_compressed,
             is_timestamped,
@@ -289,13 +289,45 @@ fn find_key_mistake(fields: &ConfigObject, text: &str) -> Option<String> {
     (!is_off).then(|| "the environment variable in `key_file` is unset or empty".to_owned())
 }
 
-/// Returns the sign that an environment variable has turned off the provider's encryption, or has removed its key.
+/// Returns the sign that a mistake has turned off the provider's encryption, or has removed its key.
 fn find_server_key_mistake(fields: &ConfigObject, text: &str) -> Option<String> {
+    for field in fields.list_unknown_fields() {
+        if let Some(meant) = field
+            .suggestion
+            .filter(|name| server_encryption::FIELDS.contains(&name.as_str()))
+        {
+            return Some(format!("`{}` is an unknown field; rename it to `{meant}`", field.path));
+        }
+    }
+    describe_emptied_field(fields, text, &server_encryption::FIELDS)
+}
+
+/// All known fields must have been read.
+fn describe_ignored_fields(fields: &ConfigObject, text: &str) -> Vec<String> {
+    let mut descriptions = Vec::new();
+    for field in fields.list_unknown_fields() {
+        if !RESTORE_ONLY_FIELDS.contains(&field.path.as_str()) {
+            descriptions.push(format!(
+                "the field `{}` of the -auto-backup file has no effect",
+                field.path
+            ));
+        }
+    }
+    // rqlite's users may rely on this fallback, so it does not stop their backups.
+    if let Some(emptied) = describe_emptied_field(fields, text, &CREDENTIAL_FIELDS) {
+        descriptions.push(format!("{emptied}, so backups use the machine's default credentials"));
+    }
+    descriptions
+}
+
+/// Describes the first of the fields `names` of `sub` that is empty only because of an environment variable.
+fn describe_emptied_field(fields: &ConfigObject, text: &str, names: &[&str]) -> Option<String> {
     let sub = fields.object("sub").ok()??;
     let filled = parse_with_filled_variables(text).ok()?.object("sub").ok()??;
     let is_empty = |sub: &ConfigObject, name| sub.string(name).is_ok_and(|value| value.is_empty());
-    let mut names = server_encryption::FIELDS.into_iter();
-    let name = names.find(|name| !is_empty(&filled, name) && is_empty(&sub, name))?;
+    let name = names
+        .iter()
+        .find(|name| !is_empty(&filled, name) && is_empty(&sub, name))?;
     Some(format!("the environment variable in `sub.{name}` is unset or empty"))
 }
 

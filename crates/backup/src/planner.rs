@@ -81,7 +81,8 @@ pub(crate) fn select_history(catalog: &Catalog, selector: Selector, target: &Tar
 fn describe_unknown_objects(catalog: &Catalog, histories: &[History], selected: Option<&History>) -> Option<String> {
     if let Some(path) = &catalog.unknown {
         return Some(format!(
-            "{path}, which has an unknown format; use the release that stored it"
+            "{path}, which has an unknown format; use the release that stored it, or move it away if another \
+             program did"
         ));
     }
     for history in histories {

@@ -249,10 +249,9 @@ impl Scheduler {
         // A follower reports this too, before it becomes the leader.
         let key_error = self.config.repository.destination.check_key().err();
         let key_finding = key_error.map(|error| Finding::new(ProblemKind::BackupFailing, error.to_string()));
-        let field_findings = self.config.ignored_fields.iter().map(|path| {
-            let description = format!("the field `{path}` of the -auto-backup file has no effect");
-            Finding::new(ProblemKind::BackupSettingIgnored, description)
-        });
+        let descriptions = self.config.ignored_fields.iter().cloned();
+        let field_findings =
+            descriptions.map(|description| Finding::new(ProblemKind::BackupSettingIgnored, description));
         self.reporter.report(findings.chain(key_finding).chain(field_findings));
         self.node().backups().publish_report(BackupReport {
             destination: own,

@@ -135,7 +135,7 @@ impl Destination {
     pub fn check_key(&self) -> Result<(), Error> {
         match &self.key_mistake {
             Some(mistake) => Err(Error::Invalid(format!(
-                "refusing to store unencrypted backups: {mistake}; correct the -auto-backup file, and restart the node"
+                "could not store backups with the intended encryption: {mistake}; correct the -auto-backup file, and restart the node"
             ))),
             None => Ok(()),
         }

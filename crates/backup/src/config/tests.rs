@@ -216,16 +216,43 @@ async fn nothing_is_stored_if_a_mistake_has_turned_off_encryption() {
     }
 }
 
+fn parse_with_variables(kind: &str, sub: &str) -> AutoBackup {
+    let text = format!(r#"{{"type": "{kind}", "interval": "1h", {sub}}}"#);
+    let fields = ConfigObject::parse(&common::config_file::expand(&text)).unwrap();
+    let path = Path::new("config.json");
+    AutoBackup::from_fields(&fields, ConfigSource { path, text: &text }).unwrap()
+}
+
 #[test]
-fn unset_variable_in_the_providers_encryption_stops_uploads() {
+fn fallback_to_default_credentials_is_reported() {
+    let describe = |key: &str| {
+        let sub = format!(r#""sub": {{"account": "a", "container": "c", "path": "p", "access_key": "{key}"}}"#);
+        parse_with_variables("azure", &sub).ignored_fields.join("; ")
+    };
+    assert_eq!(describe(""), "");
+    assert_eq!(describe("c2VjcmV0"), "");
+    assert_eq!(
+        describe("$QUORLITE_TEST_UNSET"),
+        "the environment variable in `sub.access_key` is unset or empty, so backups use the machine's default credentials"
+    );
+}
+
+#[test]
+fn mistake_in_the_providers_encryption_stops_uploads() {
     let check = |settings: &str| {
         let sub = S3_SUB_FIELD.replace(r#""region""#, &format!(r#"{settings}, "region""#));
-        let text = format!(r#"{{"type": "s3", "interval": "1h", {sub}}}"#);
-        let fields = ConfigObject::parse(&common::config_file::expand(&text)).unwrap();
-        let path = Path::new("config.json");
-        let config = AutoBackup::from_fields(&fields, ConfigSource { path, text: &text }).unwrap();
-        config.repository.destination.check_key()
+        parse_with_variables("s3", &sub).repository.destination.check_key()
     };
+    for (settings, meant) in [
+        (r#""server_side_encrypton": "AES256""#, "server_side_encryption"),
+        (
+            r#""server_side_encryption": "aws:kms", "sse_kms_keyid": "k""#,
+            "sse_kms_key_id",
+        ),
+    ] {
+        let error = check(settings).unwrap_err().to_string();
+        assert!(error.contains(&format!("rename it to `{meant}`")), "{error}");
+    }
     check(r#""server_side_encryption": """#).unwrap();
     check(r#""server_side_encryption": "aws:kms""#).unwrap();
     for settings in [

@@ -12,7 +12,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use common::{Backoff, duration};
-use futures_util::{Stream, StreamExt, TryStreamExt, stream};
+use futures_util::{Stream, StreamExt, TryFutureExt, TryStreamExt, stream};
 use http::header::CONTENT_LENGTH;
 use http_body_util::{BodyExt, StreamBody};
 use object_store::client::{
@@ -27,6 +27,15 @@ pub(crate) const RETRY_DURATION: Duration = Duration::from_secs(30);
 
 /// Maximum number of retries of a request that has received no response. Backups and automatic restores then start over.
 pub(super) const REQUEST_RETRIES_MAX: usize = 3;
+
+/// The error codes with which AWS reports a transient failure under status 400, e.g. for a throttled KMS key or role.
+///
+/// Source: <https://docs.aws.amazon.com/sdkref/latest/guide/feature-retry-behavior.html>.
+const TRANSIENT_CODES: [&str; 3] = [
+    "ThrottlingException</Code>",
+    "Throttling</Code>",
+    "RequestTimeout</Code>",
+];
 
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(3);
@@ -95,15 +104,16 @@ impl HttpService for Sender {
         let mut retries = 0;
         let mut throttled_since = None;
         loop {
-            match self.send(request.clone()).await {
-                Ok(response) if matches!(response.status().as_u16(), 408 | 429 | 500 | 502..) => {
+            match self.send(request.clone()).and_then(classify_response).await {
+                Ok(Outcome::Throttled(response)) => {
                     self.transport.was_throttled.store(true, Relaxed);
                     if throttled_since.get_or_insert_with(Instant::now).elapsed() >= RETRY_DURATION {
                         return Ok(response);
                     }
                 }
+                Ok(Outcome::Final(response)) => return Ok(response),
                 Err(_) if retries < REQUEST_RETRIES_MAX => retries += 1,
-                outcome => return outcome,
+                Err(error) => return Err(error),
             }
             tokio::time::sleep(backoff.next_delay()).await;
         }
@@ -146,6 +156,31 @@ impl Sender {
             }
         };
         Ok(http::Response::from(response).map(|body| add_read_timeout(body, timeout)))
+    }
+}
+
+enum Outcome {
+    Final(HttpResponse),
+    /// The service is overloaded, or reports an internal error.
+    Throttled(HttpResponse),
+}
+
+async fn classify_response(response: HttpResponse) -> Result<Outcome, HttpError> {
+    match response.status().as_u16() {
+        408 | 429 | 500 | 502.. => Ok(Outcome::Throttled(response)),
+        400 => {
+            let (head, body) = response.into_parts();
+            let body = body.bytes().await?;
+            let text = String::from_utf8_lossy(&body);
+            let is_throttled = TRANSIENT_CODES.iter().any(|code| text.contains(code));
+            let response = HttpResponse::from_parts(head, body.into());
+            Ok(if is_throttled {
+                Outcome::Throttled(response)
+            } else {
+                Outcome::Final(response)
+            })
+        }
+        _ => Ok(Outcome::Final(response)),
     }
 }
 

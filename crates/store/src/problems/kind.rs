@@ -278,7 +278,7 @@ problem_kinds! {
         "docs/reference/backups.md#retention",
     }
     BackupSettingIgnored("backup_setting_ignored", Warning, 0) {
-        "backup configuration has an unknown field",
+        "backup configuration has a field without effect",
         "correct or remove the field in the -auto-backup file, and restart the node",
         "docs/reference/backups.md#configuration",
     }

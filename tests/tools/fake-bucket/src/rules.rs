@@ -37,7 +37,8 @@ impl Rules {
 
     /// Responds to the next `count` requests with `status`, which asks the client to slow down.
     ///
-    /// Sources: <https://docs.aws.amazon.com/AmazonS3/latest/userguide/optimizing-performance.html> for 503, and
+    /// Sources: <https://docs.aws.amazon.com/AmazonS3/latest/userguide/optimizing-performance.html> for 503,
+    /// <https://docs.aws.amazon.com/kms/latest/developerguide/throttling.html> for 400, and
     /// <https://cloud.google.com/storage/docs/retry-strategy> for 429.
     pub fn throttle(&mut self, count: usize, status: u16) {
         self.throttling = (count, status);
@@ -92,7 +93,12 @@ impl Rules {
         self.last_authorization.clone_from(&request.authorization);
         if let (remaining @ 1.., status) = &mut self.throttling {
             *remaining -= 1;
-            return Some(error(*status, "SlowDown"));
+            let code = if *status == 400 {
+                "KMS.ThrottlingException"
+            } else {
+                "SlowDown"
+            };
+            return Some(error(*status, code));
         }
         let is_part = request.upload_id().is_some() || request.key.starts_with("of-google/");
         let is_creation = matches!(request.method.as_str(), "PUT" | "POST") && !is_part;

@@ -238,7 +238,7 @@ async fn run_process(command: String) -> Result<IssuedCredential, Failure> {
     });
     let output = output
         .await
-        .map_err(|error| format!("`credential_process` failed: {error}"))?;
+        .map_err(|error| format!("`credential_process` failed: {error}; run its command to see the reason"))?;
     parse_issued("`credential_process`", &output, "SessionToken")
 }
 

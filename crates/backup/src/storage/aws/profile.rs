@@ -16,21 +16,30 @@ impl Environment {
     /// Reads the variables that are not empty, and adds the default paths of the shared files.
     pub fn read() -> Self {
         let mut variables = HashMap::new();
-        if let Some(home) = std::env::home_dir() {
-            for (name, file) in [
-                (CREDENTIALS_FILE_VARIABLE, "credentials"),
-                (CONFIG_FILE_VARIABLE, "config"),
-            ] {
-                variables.insert(name.to_owned(), format!("{}/.aws/{file}", home.display()));
-            }
-        }
         for (name, value) in std::env::vars_os() {
             let (name, value) = (name.to_string_lossy(), value.to_string_lossy());
             if name.starts_with("AWS_") && !value.trim().is_empty() {
                 variables.insert(name.into_owned(), value.trim().to_owned());
             }
         }
-        Self(variables)
+        let mut environment = Self(variables);
+        if let Some(home) = std::env::home_dir() {
+            environment.locate_shared_files(&home);
+        }
+        environment
+    }
+
+    /// No shell expands the `~` in e.g. a systemd unit's variables, so the AWS SDKs do.
+    pub(super) fn locate_shared_files(&mut self, home: &Path) {
+        for (name, default) in [
+            (CREDENTIALS_FILE_VARIABLE, "~/.aws/credentials"),
+            (CONFIG_FILE_VARIABLE, "~/.aws/config"),
+        ] {
+            let path = self.0.entry(name.to_owned()).or_insert_with(|| default.to_owned());
+            if let Some(relative) = path.strip_prefix("~/") {
+                *path = home.join(relative).display().to_string();
+            }
+        }
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&str> {
@@ -48,7 +57,10 @@ pub(super) struct Profile {
 
 impl Profile {
     pub fn read(environment: &Environment) -> Self {
-        let name = environment.get("AWS_PROFILE").unwrap_or("default").to_owned();
+        let name = environment
+            .get("AWS_PROFILE")
+            .or(environment.get("AWS_DEFAULT_PROFILE"));
+        let name = name.unwrap_or("default").to_owned();
         let mut error = None;
         let [config, credentials] = [CONFIG_FILE_VARIABLE, CREDENTIALS_FILE_VARIABLE].map(|variable| {
             let path = environment.get(variable).filter(|path| Path::new(path).exists());
@@ -67,7 +79,7 @@ impl Profile {
             settings.extend(parse_section(&config, &format!("services {services}")));
         }
         if settings.is_empty() && name != "default" {
-            error.get_or_insert_with(|| format!("AWS_PROFILE selects the profile {name}, which does not exist"));
+            error.get_or_insert_with(|| format!("the selected AWS profile {name} does not exist"));
         }
         Self { name, settings, error }
     }

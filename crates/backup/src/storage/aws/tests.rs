@@ -87,11 +87,12 @@ impl Fixture {
         let fixed = "SHARED_CREDENTIALS_FILE=DIR/credentials CONFIG_FILE=DIR/config EC2_METADATA_DISABLED=true";
         let pairs = fixed.split(' ').chain(variables.split_whitespace());
         let pairs = pairs.map(|pair| pair.split_once('=').unwrap());
-        let environment = Environment(
+        let mut environment = Environment(
             pairs
                 .map(|(name, value)| (format!("AWS_{name}"), self.fill(value)))
                 .collect(),
         );
+        environment.locate_shared_files(self.dir.path());
         let sub = ConfigObject::parse(&self.fill(&format!(r#"{{{fields} "bucket": "nightly"}}"#))).unwrap();
         let transport = Transport {
             timeout: TEST_TIMEOUT,
@@ -168,7 +169,9 @@ async fn credentials_and_region_come_from_the_first_place_that_has_them() {
             "variable c",
         ),
         ("", "PROFILE=keys", "profile eu-north-1"),
-        ("", "PROFILE=process", "issued us-east-1"),
+        ("", "DEFAULT_PROFILE=keys", "profile eu-north-1"),
+        ("", "PROFILE=keys CONFIG_FILE=~/config", "profile eu-north-1"),
+        ("", "PROFILE=process DEFAULT_PROFILE=keys", "issued us-east-1"),
         (
             "",
             "CONTAINER_CREDENTIALS_FULL_URI=URL/nightly/issued",

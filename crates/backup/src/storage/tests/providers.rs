@@ -115,14 +115,14 @@ async fn throttled_requests_are_retried() {
     let retry = async |status| {
         let server = TestBucket::start().await;
         let bucket = match status {
-            503 => open_s3(&server, "", TEST_TIMEOUT),
+            400 | 503 => open_s3(&server, "", TEST_TIMEOUT),
             _ => open_google_with_fields(&server, "", TEST_TIMEOUT),
         };
         server.rules().throttle(4, status);
         bucket.put_text("main.sqlite", "bytes").await.unwrap();
         assert!(bucket.was_throttled());
     };
-    tokio::join!(retry(503), retry(429));
+    tokio::join!(retry(400), retry(503), retry(429));
 }
 
 #[tokio::test(start_paused = true)]
