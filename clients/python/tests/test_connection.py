@@ -90,7 +90,48 @@ def test_executemany_fails_if_its_parameters_end_the_transaction(connect, observ
     db.execute("BEGIN")
     with pytest.raises(quorlite.ProgrammingError, match="the transaction ended"):
         db.executemany("INSERT INTO t VALUES (?)", generate_rows())
-    assert (db.in_transaction, list_numbers(observer)) == (False, [])
+    assert (db.in_transaction, list_numbers(observer)) == (False, [1] if end == "COMMIT" else [])
+
+
+def test_parameters_of_executemany_see_the_earlier_rows(connect, observer):
+    with connect() as db:
+        db.executemany("INSERT INTO t VALUES (?)", (db.execute("SELECT count(*) FROM t").fetchone() for _ in range(3)))
+    assert list_numbers(observer) == [0, 1, 2]
+
+
+@pytest.mark.parametrize(("end", "stored"), [("commit", [1, 2]), ("rollback", [2])])
+def test_parameters_of_executemany_end_the_implicit_transaction(connect, observer, end, stored):
+    def generate_rows():
+        yield (1,)
+        getattr(db, end)()
+        yield (2,)
+
+    with connect() as db:
+        db.executemany("INSERT INTO t VALUES (?)", generate_rows())
+    assert list_numbers(observer) == stored
+
+
+def test_executemany_does_not_commit_the_transaction_of_its_parameters(connect, observer):
+    def generate_rows():
+        db.execute("BEGIN")
+        yield (1,)
+
+    db = connect(autocommit=True)
+    db.executemany("INSERT INTO t VALUES (?)", generate_rows())
+    db.execute("ROLLBACK")
+    assert list_numbers(observer) == []
+
+
+@pytest.mark.usefixtures("observer")
+def test_parameters_of_executemany_cannot_hide_its_error(connect):
+    def generate_rows():
+        yield from [(1,), (1,)]
+        with pytest.raises(quorlite.IntegrityError):
+            db.execute("SELECT 1")
+        yield (2,)
+
+    with connect() as db, pytest.raises(quorlite.IntegrityError):
+        db.executemany("INSERT INTO t VALUES (?)", generate_rows())
 
 
 def test_lost_transaction_cannot_commit_its_remaining_statements(connect_any, observer):

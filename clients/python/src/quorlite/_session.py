@@ -47,14 +47,11 @@ from quorlite._result import PREFETCH_BYTES, Result, RowStream
 from quorlite._settings import Settings
 from quorlite._sql import Kind, Statement, scan_script, scan_statement
 from quorlite._values import Parameters, WithheldRowId, bind_parameters
+from quorlite._writes import PendingWrites
 
 LEGACY_TRANSACTION_CONTROL = -1
 
 TRANSACTION_MODES = ("DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT")
-
-# The limits for one request of `executemany` or `executescript`. The size fits the smallest nodes.
-_BATCH_STEPS_MAX = 500
-BATCH_BYTES_MAX = 512 * 1024
 
 # A transaction that never receives its ROLLBACK is aborted by the server, so there is no need to try for long.
 _ROLLBACK_RETRY_TIMEOUT_S = 1.0
@@ -130,6 +127,8 @@ class Session:
         self._interrupted_commit: Request | None = None
         # The request that is in flight, or whose failure has interrupted the transaction.
         self._unanswered_request: Request | None = None
+        # The state of a running `executemany`.
+        self._writes: PendingWrites | None = None
         self._is_commit_forbidden = False
         self._process_id = os.getpid()
 
@@ -206,29 +205,37 @@ class Session:
     def execute(self, sql: str, parameters: Parameters) -> Operation[Result]:
         """Runs one statement, after an implicit BEGIN if the transaction mode requires one."""
         self.check_open()
+        if self._writes:
+            yield from self._send_writes()
         statement = scan_statement(sql)
         return (yield from self._execute(statement, parameters, self._choose_begin(statement)))
 
     def execute_many(self, sql: str, parameter_sets: Iterable[Parameters]) -> Operation[Result]:
         """Runs a DML statement for each set of parameters. Without a transaction, applies all of them or none."""
+        yield from self._send_writes()
         yield from self._prepare_for_statement()
         statement = scan_statement(sql)
         if statement.kind is not Kind.DML:
             raise sqlite3.ProgrammingError("executemany() can only execute DML statements.")
         steps = (_hrana.encode_step(statement.sql, bind_parameters(statement, each)) for each in parameter_sets)
         if self.in_transaction or self._choose_begin(statement):
-            return Result(changes=(yield from self._run_writes(steps, self._choose_begin(statement))))
+            writes = PendingWrites(self._choose_begin(statement), self._deferred_begin)
+            return Result(changes=(yield from self._run_writes(steps, writes)))
+        writes = PendingWrites([_BEGIN_IMMEDIATE])
         try:
-            changes = yield from self._run_writes(steps, [_BEGIN_IMMEDIATE])
-            yield from self.commit()
+            changes = yield from self._run_writes(steps, writes)
+            if writes.has_begun:
+                yield from self.commit()
         except BaseException as error:
-            yield from self._roll_back_after(error)
+            if writes.has_begun:
+                yield from self._roll_back_after(error)
             raise
         return Result(changes=changes)
 
     def execute_script(self, sql: str) -> Operation[Result]:
         """Runs statements in order, and stops at the first error."""
         self.check_open()
+        yield from self._send_writes()
         statements = scan_script(sql)
         if self.autocommit == LEGACY_TRANSACTION_CONTROL and self.has_transaction:
             yield from self.commit()
@@ -239,7 +246,8 @@ class Session:
                 end += 1
             if end > start:
                 # Inside a transaction, consecutive writes can share a request.
-                yield from self._run_writes((_hrana.encode_step(each.sql) for each in statements[start:end]), [])
+                steps = (_hrana.encode_step(each.sql) for each in statements[start:end])
+                yield from self._run_writes(steps, PendingWrites([]))
             else:
                 begin = (
                     self._choose_begin(statements[start]) if self.autocommit is False or self._deferred_begin else []
@@ -251,6 +259,7 @@ class Session:
 
     def begin_repeatable_transaction(self, mode: str) -> Operation[None]:
         """Begins the transaction of `run_transaction`, which must not include statements that it cannot repeat."""
+        yield from self._send_writes()
         if self.has_transaction:
             raise sqlite3.ProgrammingError("cannot call run_transaction() in a transaction; commit or roll back first")
         yield from self.execute(f"BEGIN {check_transaction_mode(mode)}", ())
@@ -286,6 +295,7 @@ class Session:
             raise sqlite3.ProgrammingError(
                 "cannot commit inside run_transaction(); do not use commit(), executescript() or `with connection:`"
             )
+        yield from self._send_writes()
         self.next_mode = self._deferred_begin = None
         if self._is_outcome_lost:
             raise OutcomeUnknownError(
@@ -313,6 +323,8 @@ class Session:
         self.check_open()
         self._disown_inherited_transaction()
         self._forget_previous_commit()
+        if self._writes:
+            self._writes.take_steps()
         self.next_mode = self._deferred_begin = None
         if self._state is _State.IDLE:
             return
@@ -483,26 +495,43 @@ class Session:
         self.changed_rows += max(result.changes, 0)
         return result
 
-    def _run_writes(self, steps: Iterable[bytes], begin: list[bytes]) -> Operation[int]:
-        """Runs `steps` in one transaction, which is either open or started by `begin`. Returns the changed rows."""
-        changes = 0
-        had_deferred_begin = self._deferred_begin is not None
-        for batch in _split_into_batches(steps):
-            # The application's iterator runs between the batches, and may have used the connection.
+    def _run_writes(self, steps: Iterable[bytes], writes: PendingWrites) -> Operation[int]:
+        """Runs `steps` in the open transaction, or in one that `writes` begins. Returns the number of changed rows."""
+        outer, self._writes = self._writes, writes
+        try:
+            for step in steps:
+                if writes.error or not writes.has_room_for(step):
+                    yield from self._send_writes()
+                writes.add(step)
+        except Exception:
+            # If the iterator fails, `sqlite3` has already run the earlier steps.
+            yield from self._send_writes()
+            raise
+        else:
+            yield from self._send_writes()
+        finally:
+            self._writes = outer
+        self.changed_rows += writes.changes
+        return writes.changes
+
+    def _send_writes(self) -> Operation[None]:
+        """Sends the rows that `executemany` has read so far. Its iterator may be about to use the connection."""
+        writes = self._writes
+        if writes and writes.error:
+            raise writes.error
+        if not (writes and writes.steps):
+            return
+        batch = writes.take_steps()
+        try:
             yield from self._prepare_for_statement()
-            if had_deferred_begin and not self._deferred_begin:
-                begin = []
-            if self._deferred_begin and not begin:
-                begin = [self._deferred_begin]
-            if not self.in_transaction and not begin:
-                raise sqlite3.ProgrammingError("the transaction ended while executemany() was reading its parameters")
             if not self.in_transaction:
-                batch, self._began_with_savepoint = [*begin, *batch], False
+                batch, self._began_with_savepoint = [*writes.choose_begin(self._deferred_begin), *batch], False
             results = yield from self._run_with_replay(self._send_batch, Batch(batch, BatchKind.UNCOMMITTED))
-            changes += sum(result["affected_row_count"] for result in results)
-            begin = []
-        self.changed_rows += changes
-        return changes
+        except Exception as error:
+            # The iterator may catch this error, but `executemany` must fail too.
+            writes.error = error
+            raise
+        writes.changes += sum(result["affected_row_count"] for result in results)
 
     def _run_with_replay[T](self, send: Callable[[Batch], Operation[T]], batch: Batch) -> Operation[T]:
         """Calls `send(batch)`. If that reports the loss of the transaction, replays it and calls `send` again."""
@@ -721,25 +750,6 @@ def check_autocommit(autocommit: object) -> bool | int:
     if autocommit != LEGACY_TRANSACTION_CONTROL:
         raise ValueError("autocommit must be True, False or quorlite.LEGACY_TRANSACTION_CONTROL")
     return LEGACY_TRANSACTION_CONTROL
-
-
-def _split_into_batches(steps: Iterable[bytes]) -> Iterator[list[bytes]]:
-    """Groups `steps`. If the iterator fails, first yields the steps before the failure, as `sqlite3` would run them."""
-    batch: list[bytes] = []
-    size = 0
-    try:
-        for step in steps:
-            if batch and (len(batch) == _BATCH_STEPS_MAX or size + len(step) > BATCH_BYTES_MAX):
-                yield batch
-                batch, size = [], 0
-            batch.append(step)
-            size += len(step)
-    except Exception:
-        if batch:
-            yield batch
-        raise
-    if batch:
-        yield batch
 
 
 def _fetch_foreign_keys_setting(client: FailoverClient, settings: Settings) -> Operation[bool]:

@@ -11,7 +11,7 @@ from typing import Any
 
 from sqlalchemy.dialects.sqlite.base import SQLiteExecutionContext
 
-from quorlite._session import BATCH_BYTES_MAX
+from quorlite._writes import BATCH_BYTES_MAX
 
 _SAVEPOINT = "batched_insert"
 # With fewer rows, the savepoint would cost the round trips that it saves.
