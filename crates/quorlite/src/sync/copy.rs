@@ -8,6 +8,7 @@ use std::io::{self, Seek as _};
 
 use anyhow::Result;
 
+use crate::output::text::format_row_count;
 use crate::report::{StatusLine, print_notice};
 use crate::results::{CellValue, ResultSink, ResultSummary, parse_response};
 use crate::sync::cluster::Cluster;
@@ -54,10 +55,11 @@ pub fn copy_tables(source: &Cluster, selection: &Selection, target: &mut TargetW
     })?;
     target.finish_copy(position, &row_counts)?;
     for ((name, count), kept_count) in names.iter().zip(row_counts).zip(&target.kept_counts) {
+        let rows = format_row_count(count);
         print_notice(&match kept_count {
-            0 => format!("copied {count} rows of {name}"),
+            0 => format!("copied {rows} of {name}"),
             _ => format!(
-                "copied {count} rows of {name}, but kept {kept_count} rows of the target that have the same keys; if their \
+                "copied {rows} of {name}, but kept {kept_count} rows of the target that have the same keys; if their \
                  values differ, the source's values are missing"
             ),
         });

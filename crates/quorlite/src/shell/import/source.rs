@@ -257,8 +257,9 @@ fn check_fields(reader: &RecordReader, expected: usize) -> io::Result<Vec<Field<
     } else {
         ""
     };
+    let plural = if found == 1 { "" } else { "s" };
     Err(io::Error::other(format!(
-        "found {found} fields, but the header has {expected}{hint}"
+        "found {found} field{plural}, but the header has {expected}{hint}"
     )))
 }
 

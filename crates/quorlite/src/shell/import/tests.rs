@@ -172,7 +172,7 @@ fn detects_spreadsheet_separators() {
     let error = scan_file_contents(".csv", "sep=;\na;b\n1;2\n3\n", None)
         .unwrap_err()
         .to_string();
-    assert!(error.contains("line 4: found 1 fields"), "{error}");
+    assert!(error.contains("line 4: found 1 field,"), "{error}");
     let ambiguous = "Name;Preis,EUR\nApfel;1,5\nBirne;2,25\n";
     let error = scan_file_contents(".csv", ambiguous, None).unwrap_err().to_string();
     assert!(error.contains("such as sep=;"), "{error}");
@@ -230,7 +230,7 @@ fn json_lines_rows_may_have_different_keys() {
 #[test]
 fn errors_report_the_line_number() {
     for (suffix, text, reason) in [
-        (".csv", "a,b\n1,2\n3\n", "line 3: found 1 fields, but the header has 2"),
+        (".csv", "a,b\n1,2\n3\n", "line 3: found 1 field, but the header has 2"),
         (".jsonl", "{\"a\":1}\n{\"a\"}\n", "line 2: "),
         (".csv", "", "no rows"),
         (".json", "[]", "create the table first"),
@@ -327,7 +327,7 @@ fn malformed_and_ambiguous_files_are_rejected_with_their_cause() {
         ),
         ("a,b\r\n\r\n1,\"x\"y\r\n", "", "line 3: a quoted field"),
         ("a, b\n1, \"x\"\n", "", "line 2: a space precedes the opening quote"),
-        ("a;b\n1;2\n3\n", "", "line 3: found 1 fields"),
+        ("a;b\n1;2\n3\n", "", "line 3: found 1 field,"),
         ("Parts\na;b\nx;y\n", "", "line 1 may be a title"),
         ("Parts,March\na,b,c\n1,2,3\n", "", "remove any title"),
         ("a\0,\0b\0", "", "--encoding utf-16le"),
