@@ -344,3 +344,36 @@ async fn node_survives_hostile_sql() {
 async fn cluster_survives_hostile_sql() {
     assert_survives_attack(3).await;
 }
+
+/// The leader has the machine's memory, with which a single node would keep all of these modified pages.
+#[tokio::test]
+async fn small_followers_survive_the_large_writes_of_a_large_leader() {
+    let temp_dirs = [(); 3].map(|()| temp_data_dir());
+    let groups = ["follower-1", "follower-2"].map(|name| MemoryCgroup::new(name, 128));
+    let mut nodes = vec![TestServer::start(&temp_dirs[0].1, &[]).await];
+    for (group, (_, dir)) in groups.iter().zip(&temp_dirs[1..]) {
+        let join = ["-join", &nodes[0].raft.clone()];
+        nodes.push(TestServer::start_in_shell(&group.shell_command_to_enter(), &[], dir, &join).await);
+    }
+    for sql in [
+        "CREATE TABLE t(id INTEGER PRIMARY KEY, tag, body)",
+        "INSERT INTO t WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 50000) \
+         SELECT i, randomblob(8), zeroblob(3000) FROM n",
+        "CREATE INDEX by_tag ON t(tag)",
+        "UPDATE t SET tag = randomblob(8)",
+        "DELETE FROM t WHERE id % 2",
+    ] {
+        let target = "/db/execute?timeout=10m&db_timeout=10m";
+        let response = nodes[0].post_text(target, &json!([sql]).to_string()).await;
+        assert!(!response.contains("error"), "{sql}: {response}");
+    }
+    assert_same_content(&nodes).await;
+    for follower in &nodes[1..] {
+        let count = query_sql(follower, "SELECT count(*) FROM t").await;
+        assert!(count.contains("[[25000]]"), "{count}");
+        assert!(!follower.log().contains("severity=critical"), "{}", follower.log());
+    }
+    for node in nodes {
+        node.stop().await;
+    }
+}
