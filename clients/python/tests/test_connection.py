@@ -103,12 +103,27 @@ def test_parameters_of_executemany_see_the_earlier_rows(connect, observer):
 def test_parameters_of_executemany_end_the_implicit_transaction(connect, observer, end, stored):
     def generate_rows():
         yield (1,)
+        assert db.in_transaction
         getattr(db, end)()
         yield (2,)
 
     with connect() as db:
         db.executemany("INSERT INTO t VALUES (?)", generate_rows())
     assert list_numbers(observer) == stored
+
+
+@pytest.mark.parametrize("count", [3, 520])
+def test_autocommit_executemany_fails_if_its_parameters_roll_back(connect, observer, count):
+    def generate_rows():
+        yield from [(number,) for number in range(count)]
+        assert not db.in_transaction
+        db.rollback()
+        yield (count,)
+
+    db = connect(autocommit=True)
+    with pytest.raises(quorlite.ProgrammingError, match="the transaction ended"):
+        db.executemany("INSERT INTO t VALUES (?)", generate_rows())
+    assert list_numbers(observer) == []
 
 
 def test_executemany_does_not_commit_the_transaction_of_its_parameters(connect, observer):

@@ -60,7 +60,7 @@ class BaseConnection:
     def in_transaction(self) -> bool:
         """Whether a transaction has begun, and has not been ended with `commit()` or `rollback()`."""
         self._session.check_open()
-        return self._session.has_transaction
+        return self._session.shows_transaction
 
     @property
     def isolation_level(self) -> str | None:

@@ -142,6 +142,15 @@ class Session:
         """Like `in_transaction`, but also true if the transaction's BEGIN is still deferred."""
         return self.in_transaction or self._deferred_begin is not None
 
+    @property
+    def shows_transaction(self) -> bool:
+        """Like `has_transaction`, as the iterator of a running `executemany` would see it in `sqlite3`."""
+        if not self._writes:
+            return self.has_transaction
+        if self._writes.is_autocommit:
+            return self.has_transaction and not self._writes.has_begun
+        return self.has_transaction or bool(self._writes.steps)
+
     def check_open(self) -> None:
         """Raises `ProgrammingError` if the session is closed."""
         if self.is_closed:
@@ -221,7 +230,7 @@ class Session:
         if self.in_transaction or self._choose_begin(statement):
             writes = PendingWrites(self._choose_begin(statement), self._deferred_begin)
             return Result(changes=(yield from self._run_writes(steps, writes)))
-        writes = PendingWrites([_BEGIN_IMMEDIATE])
+        writes = PendingWrites([_BEGIN_IMMEDIATE], is_autocommit=True)
         try:
             changes = yield from self._run_writes(steps, writes)
             if writes.has_begun:
@@ -324,7 +333,7 @@ class Session:
         self._disown_inherited_transaction()
         self._forget_previous_commit()
         if self._writes:
-            self._writes.take_steps()
+            self._writes.roll_back()
         self.next_mode = self._deferred_begin = None
         if self._state is _State.IDLE:
             return

@@ -11,6 +11,8 @@ import sqlite3
 _BATCH_STEPS_MAX = 500
 BATCH_BYTES_MAX = 512 * 1024
 
+_ENDED_MESSAGE = "the transaction ended while executemany() was reading its parameters"
+
 
 @dataclasses.dataclass(slots=True)
 class PendingWrites:
@@ -20,6 +22,8 @@ class PendingWrites:
     begin: list[bytes]
     # The application's BEGIN that was still unsent at the start of the call, and that `begin` replaces.
     deferred_begin: bytes | None = None
+    # Whether the call uses a transaction only to apply all of its statements or none.
+    is_autocommit: bool = False
     steps: list[bytes] = dataclasses.field(default_factory=list)
     step_bytes: int = 0
     changes: int = 0
@@ -41,12 +45,18 @@ class PendingWrites:
         steps, self.steps, self.step_bytes = self.steps, [], 0
         return steps
 
+    def roll_back(self) -> None:
+        """Discards the current request. An application in autocommit mode expects no loss, so the call then fails."""
+        has_rows = bool(self.take_steps()) or self.has_begun
+        if self.is_autocommit and has_rows:
+            self.error = sqlite3.ProgrammingError(_ENDED_MESSAGE)
+
     def choose_begin(self, deferred_begin: bytes | None) -> list[bytes]:
         """Returns the first step for a request while no transaction is open, given the session's unsent BEGIN."""
         if deferred_begin:
             self.has_begun = False
             return self.begin if deferred_begin == self.deferred_begin else [deferred_begin]
         if self.deferred_begin or not self.begin:
-            raise sqlite3.ProgrammingError("the transaction ended while executemany() was reading its parameters")
+            raise sqlite3.ProgrammingError(_ENDED_MESSAGE)
         self.has_begun = True
         return self.begin
