@@ -55,7 +55,7 @@ pub fn copy_tables(source: &Cluster, selection: &Selection, target: &mut TargetW
     })?;
     target.finish_copy(position, &row_counts)?;
     for ((name, count), kept_count) in names.iter().zip(row_counts).zip(&target.kept_counts) {
-        let rows = format_row_count(count);
+        let rows = format_row_count(count.cast_unsigned());
         print_notice(&match kept_count {
             0 => format!("copied {rows} of {name}"),
             _ => format!(
