@@ -105,10 +105,14 @@ async fn rejected_removal_does_not_restart_the_running_write() {
     execute_ok(&leader, &["CREATE TABLE t(id)"]).await;
     cluster.stop_a_follower(&leader).await;
     let follower = cluster.follower().await;
+    // An instrumented SQLite is about ten times slower.
+    let steps = if cfg!(sanitizers) { 500_000 } else { 5_000_000 };
     // Each attempt to execute a write receives a new timestamp.
-    let slow_insert = "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT 5000000) \
-                       SELECT unixepoch('subsec') FROM (SELECT max(x) FROM c)";
-    let statements = [slow_insert];
+    let slow_insert = format!(
+        "INSERT INTO t WITH RECURSIVE c(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM c LIMIT {steps}) \
+         SELECT unixepoch('subsec') FROM (SELECT max(x) FROM c)"
+    );
+    let statements = [slow_insert.as_str()];
     let removal = async {
         let queue = leader.proposal_queue();
         wait_until("the write", || {
