@@ -21,8 +21,8 @@ use std::process::Command;
 
 use source::parse_blocks;
 
-/// Timeout for one page, in seconds.
-const TIMEOUT_SECS: &str = "120";
+/// Timeout for one page, in seconds. It only ends a hang: the longest page takes minutes on a busy machine.
+const TIMEOUT_SECS: &str = "480";
 
 /// Shell code that runs before the commands of every page.
 const SESSION_PRELUDE: &str = include_str!("pages/session.sh");
