@@ -126,6 +126,20 @@ def test_autocommit_executemany_fails_if_its_parameters_roll_back(connect, obser
     assert list_numbers(observer) == []
 
 
+@pytest.mark.parametrize("later_rows", [[], [(2,)]])
+def test_autocommit_executemany_fails_if_a_conflict_rolls_it_back(connect, observer, later_rows):
+    def generate_rows():
+        yield (1,)
+        with pytest.raises(quorlite.IntegrityError):
+            db.execute("INSERT OR ROLLBACK INTO t VALUES (1)")
+        yield from later_rows
+
+    db = connect(autocommit=True)
+    with pytest.raises(quorlite.ProgrammingError, match="the transaction ended"):
+        db.executemany("INSERT INTO t VALUES (?)", generate_rows())
+    assert list_numbers(observer) == []
+
+
 def test_executemany_does_not_commit_the_transaction_of_its_parameters(connect, observer):
     def generate_rows():
         db.execute("BEGIN")

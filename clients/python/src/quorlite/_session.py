@@ -233,6 +233,8 @@ class Session:
         writes = PendingWrites([_BEGIN_IMMEDIATE], is_autocommit=True)
         try:
             changes = yield from self._run_writes(steps, writes)
+            if not self.in_transaction:
+                writes.check_may_end()
             if writes.has_begun:
                 yield from self.commit()
         except BaseException as error:

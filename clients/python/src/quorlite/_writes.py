@@ -51,10 +51,15 @@ class PendingWrites:
         if self.is_autocommit and has_rows:
             self.error = sqlite3.ProgrammingError(_ENDED_MESSAGE)
 
+    def check_may_end(self) -> None:
+        """Fails if the end of the transaction may have discarded some rows of an autocommit call, but not all."""
+        if self.is_autocommit and self.has_begun:
+            raise sqlite3.ProgrammingError(_ENDED_MESSAGE)
+
     def choose_begin(self, deferred_begin: bytes | None) -> list[bytes]:
         """Returns the first step for a request while no transaction is open, given the session's unsent BEGIN."""
+        self.check_may_end()
         if deferred_begin:
-            self.has_begun = False
             return self.begin if deferred_begin == self.deferred_begin else [deferred_begin]
         if self.deferred_begin or not self.begin:
             raise sqlite3.ProgrammingError(_ENDED_MESSAGE)
